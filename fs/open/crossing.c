@@ -87,46 +87,7 @@ bool crossing_clear_set_ids(const struct fs_op *op, struct image *image)
     return lost != 0;
 }
 
-/* ---- changes that this host commits ---- */
-
-/* Lets the change of op replace what image has staged. A new mode is often made from the old one,
- * as by `chmod o-r`; copied has the set-ID bits that may have come from there. */
-static void replace(const struct fs_op *op, struct image *image, const struct stat *before,
-                    uint32_t copied)
-{
-    struct staging *staging = &image->staging;
-    struct caller caller = caller_of(op);
-    struct stat shown = *before;
-    unsigned kinds = kinds_of(&op->request);
-    image_lay_attributes_over(image, &shown);
-    if (image->removed || !access_owns(&caller, &shown))
-        return;
-    forget(&staging->frozen.attributes, kinds);
-    forget(&staging->live.attributes, kinds);
-
-    /* The stored mode will not do if it has bits that the writer has cleared, or if it is in the
-     * hands of somebody from whom the writer takes the file. */
-    uint32_t stored = op->task.file.attr.st_mode & 07777;
-    uint32_t mode = stored & ~(copied & ~shown.st_mode);
-    bool needs_own_mode =
-        mode != stored || shown.st_uid != before->st_uid || shown.st_gid != before->st_gid;
-    struct staging_list *next = staging->is_frozen ? &staging->frozen : &staging->live;
-    if (kinds & KIND_MODE && needs_own_mode)
-        staged_attributes_set_mode(&next->attributes, mode);
-}
-
-void crossing_on_committed(const struct fs_op *op, const struct stat *before)
-{
-    struct fs_file seen = op->task.file;
-    seen.attr = *before;
-    if (op->request.kind == KERNEL_SETATTR) /* an ACL takes those bits from the stored mode */
-        image_overlay(op->task.fs, op->node, &seen);
-    LIST_FOR_EACH(link, &op->node->open->images)
-        replace(op, container_of(link, struct image, of_file), before,
-                seen.attr.st_mode & ACCESS_SET_IDS);
-}
-
-/* ---- any other change ---- */
+/* ---- changes that are found in the store ---- */
 
 struct permissions {
     uint32_t mode, uid, gid;
@@ -193,20 +154,95 @@ static void give_way(struct staged_attributes *staged, struct permissions before
     forget(staged, KIND_ACL);
 }
 
+static struct permissions permissions_of(const struct fs_file *file)
+{
+    return (struct permissions){file->attr.st_mode & 07777, file->attr.st_uid, file->attr.st_gid,
+                                xattr_get(&file->meta, ACL_ACCESS)};
+}
+
+static kv_rev revision_of(const struct fs_file *file)
+{
+    return file->meta_mod_revision ? file->meta_mod_revision : file->mod_revision;
+}
+
+/* A name that is not saved yet has no revision. */
+static bool is_news(const struct crossing *met, const struct fs_file *file)
+{
+    return !met->revision || revision_of(file) > met->revision;
+}
+
+static void remember(struct crossing *met, const struct fs_file *file)
+{
+    struct permissions now = permissions_of(file);
+    *met = (struct crossing){revision_of(file), now.mode, now.uid, now.gid, met->acl};
+    buf_assign(&met->acl, now.acl);
+}
+
 void crossing_on_stored(struct image *image, const struct fs_file *file)
 {
     struct crossing *met = &image->crossing;
-    kv_rev revision = file->meta_mod_revision ? file->meta_mod_revision : file->mod_revision;
-    if (met->revision && revision <= met->revision)
+    if (!is_news(met, file))
         return;
     struct permissions before = {met->mode, met->uid, met->gid, buf_bytes(&met->acl)};
-    struct permissions now = {file->attr.st_mode & 07777, file->attr.st_uid, file->attr.st_gid,
-                              xattr_get(&file->meta, ACL_ACCESS)};
+    struct permissions now = permissions_of(file);
     bool is_own_save = are_equal(now, lay_over(before, &image->staging.frozen.attributes));
     if (!is_own_save) {
         give_way(&image->staging.frozen.attributes, before, now);
         give_way(&image->staging.live.attributes, before, now);
     }
-    *met = (struct crossing){revision, now.mode, now.uid, now.gid, met->acl};
-    buf_assign(&met->acl, now.acl);
+    remember(met, file);
+}
+
+/* ---- changes that this host commits ---- */
+
+void crossing_before_commit(const struct fs_op *op)
+{
+    LIST_FOR_EACH(link, &op->node->open->images)
+        crossing_on_stored(container_of(link, struct image, of_file), &op->task.file);
+}
+
+/* Returns the mode that the chmod or the new ACL of op means for image, which shows the mode
+ * shown. */
+static uint32_t mode_for(const struct fs_op *op, const struct image *image, uint32_t shown)
+{
+    uint32_t mode = permissions_of(&op->task.file).mode;
+    uint32_t copied =
+        image_is_shown_over(image, &op->task.file) ? 0 : mode & image->crossing.mode & ~shown;
+    if (op->request.kind != KERNEL_SETATTR) /* an ACL has no set-ID or sticky bits */
+        return (mode & 0777 & ~copied) | (shown & 07000);
+    return copied ? mode & ~(copied | ACCESS_SET_IDS) : mode;
+}
+
+/* Lets the change of op replace what image has staged. */
+static void replace(const struct fs_op *op, struct image *image)
+{
+    struct staging *staging = &image->staging;
+    struct crossing *met = &image->crossing;
+    struct permissions now = permissions_of(&op->task.file);
+    struct caller caller = caller_of(op);
+    struct stat shown = {.st_mode = met->mode, .st_uid = met->uid, .st_gid = met->gid};
+    unsigned kinds = kinds_of(&op->request);
+    bool is_dirty = image_is_dirty(image);
+    image_lay_attributes_over(image, &shown);
+    if (image->removed || !access_owns(&caller, &shown))
+        return;
+    forget(&staging->frozen.attributes, kinds);
+    forget(&staging->live.attributes, kinds);
+
+    /* Beside a staged chown, the mode is staged too: the previous owner can still change the
+     * stored one. */
+    uint32_t mode = mode_for(op, image, shown.st_mode);
+    bool needs_own_mode = mode != now.mode || shown.st_uid != now.uid || shown.st_gid != now.gid;
+    struct staging_list *next = staging->is_frozen ? &staging->frozen : &staging->live;
+    if (kinds & KIND_MODE && needs_own_mode && is_dirty)
+        staged_attributes_set_mode(&next->attributes, mode);
+    /* The other kinds stay as they are, unless they were meant for another owner. */
+    if (now.uid == met->uid && is_news(met, &op->task.file))
+        remember(met, &op->task.file);
+}
+
+void crossing_on_committed(const struct fs_op *op)
+{
+    LIST_FOR_EACH(link, &op->node->open->images)
+        replace(op, container_of(link, struct image, of_file));
 }

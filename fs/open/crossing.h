@@ -8,9 +8,10 @@
  *
  * Three rules keep such a save from giving rights back:
  *   - A change that this host commits replaces the staged one of its kind, if its caller owns the
- *     file as the writer sees it.
- *   - After any other change, staged permissions can only take rights away. A stored record does
- *     not say who has changed it, nor how long that change had been staged itself.
+ *     file as the writer sees it. But it does not restore a bit whose removal its caller could not
+ *     see, because chmod(1) copies the bits that it is not told to change.
+ *   - After any other change, or for a new owner, staged permissions can only take rights away. A
+ * stored record does not say who has changed it, nor how long that change had been staged itself.
  *   - A write or a chown clears the set-ID bits of whichever mode the file has at the save.
  *
  * Loop thread only.
@@ -39,9 +40,10 @@ void crossing_stage_mode(struct image *image, uint32_t mode);
  * changes the mode that image shows. */
 bool crossing_clear_set_ids(const struct fs_op *op, struct image *image);
 
-/* Notes that op has committed its change of a file that had the attributes before, and is now
- * op->task.file. Call it before the images meet that file. */
-void crossing_on_committed(const struct fs_op *op, const struct stat *before);
+/* Call these when op has read op->task.file to change its attributes, and when it has committed
+ * them, before the images get the changed file. */
+void crossing_before_commit(const struct fs_op *op);
+void crossing_on_committed(const struct fs_op *op);
 /* Notes that file is a stored state of the file of image. Ignores one that is not new to it. */
 void crossing_on_stored(struct image *image, const struct fs_file *file);
 

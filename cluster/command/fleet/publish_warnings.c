@@ -30,7 +30,7 @@ static void print_warning(const struct invocation *invocation,
     else if (warning->kind == PUBLISH_NEW_TOP_IS_PRIVATE)
         buf_append_format(&text,
                           "is created with the mode %04o, so only its owner can enter it; if other "
-                          "users need its files, use chmod on SOURCE and in a member's mount",
+                          "users need its files, run \"chmod 755\" on it in a member's mount",
                           mode);
     else if (warning->kind == PUBLISH_MORE_READABLE)
         buf_append_format(&text,

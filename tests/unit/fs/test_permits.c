@@ -389,10 +389,16 @@ static void test_later_chmod_of_this_host_stands(void **state)
     chmod_by(mount, P2, 0, &file, 0640);
     assert_int_equal(mode_after_close(mount, &file), 0640);
 
-    begin_writing(mount, 0644, O_TRUNC, &file);
+    begin_writing(mount, 0644, 0, &file);
     chmod_by(mount, P1, USER, &file, 0600);
     chmod_by(mount, P2, 0, &file, 04755);
     assert_int_equal(mode_after_close(mount, &file), 04755);
+
+    /* chmod u+x does not see the mode of a private rewrite. */
+    begin_writing(mount, 0644, O_TRUNC, &file);
+    chmod_by(mount, P1, USER, &file, 0600);
+    chmod_by(mount, P2, 0, &file, 0744);
+    assert_int_equal(mode_after_close(mount, &file), 0700);
 
     /* chmod o-rx copies a bit that the private write has cleared. */
     begin_writing(mount, 04755, O_TRUNC, &file);
