@@ -29,6 +29,7 @@ struct tls_context {
     char *paths[FILE_COUNT]; /* NULL: not given */
     struct stamp stamps[FILE_COUNT];
     time_t failed_at; /* of the last reload; 0: it has succeeded */
+    struct err reload_error;
     bool is_server, is_member;
     struct key_secret secret; /* of a member */
     SSL_CTX *openssl;
@@ -335,6 +336,7 @@ SSL_CTX *tls_context_get(struct tls_context *context)
     memcpy(context->stamps, stamps, sizeof(stamps));
     bool is_loaded = make(context, &err) == ERR_OK;
     context->failed_at = is_loaded ? 0 : time(NULL);
+    context->reload_error = err;
     if (!is_loaded && has_changed && context->say) {
         char line[sizeof(err.text) + 80];
         snprintf(line, sizeof(line),
@@ -351,6 +353,8 @@ struct tls_validity tls_context_validity(struct tls_context *context)
     struct tls_validity validity = {.certificate_path = context->paths[FILE_CERTIFICATE],
                                     .authority_path = context->paths[FILE_AUTHORITY],
                                     .flaw = context->flaw.code ? context->flaw.text : NULL};
+    if (context->failed_at)
+        validity.reload_error = context->reload_error.text;
     if (context->paths[FILE_CERTIFICATE])
         validity.certificate = tls_validity_of_certificate(openssl);
     if (context->paths[FILE_AUTHORITY])

@@ -21,6 +21,9 @@ struct tls_validity {
     /* Why members would refuse this member's certificate (tls_check_member); NULL: they would not.
      * Borrowed until the context is used again. */
     const char *flaw;
+    /* Why the files on disk cannot be loaded, in which case the other fields describe the previous
+     * ones; NULL: they are loaded. Borrowed like flaw. */
+    const char *reload_error;
 };
 
 /* context must have a certificate. Its chain counts too. */

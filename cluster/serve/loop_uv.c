@@ -297,7 +297,13 @@ static void write_missing_address(struct member *member, const struct status_wri
 static void write_certificate_warning(const struct member *member, const struct status_writer *to)
 {
     const struct tls_validity files = net_tls_validity(member->encrypted);
-    if (files.flaw) {
+    if (files.reload_error) {
+        char *text = mem_xformat("the previous certificate is still used, and the next start will "
+                                 "fail unless you correct the new files: %s",
+                                 files.reload_error);
+        status_write_text(to, STATUS_CERTIFICATE, text);
+        free(text);
+    } else if (files.flaw) {
         char *text =
             mem_xformat("members with --peer-ca may refuse this one, because %s", files.flaw);
         status_write_text(to, STATUS_CERTIFICATE, text);
