@@ -74,6 +74,9 @@ page_lines() { # FILE [SECTION]: prints the commands and their output
         /^ *```/ { fence = inside && $1 == "```console"; indent = index($0, "`"); next }
         fence { print substr($0, indent) }' "$SRCDIR/$1"
 }
+page_command() { # FILE PATTERN: prints the commands that match, each on one line and without its prompt
+    page_lines "$1" | sed -e :join -e '/\\$/{N; s/\\\n//; b join}' | sed -n 's/^[a-z0-9]*\$ //p' | grep -- "$2" || echo false
+}
 run_page() {
     local guide_line guide_host='' guide_command='' guide_output=''
     page_lines "$@" >"$work/lines"

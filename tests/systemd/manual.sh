@@ -5,7 +5,8 @@
 #   console, shell-session   run as root on the host of the prompt, with their output checked
 #   any other                begins with "# PATH; ... on HOST, HOST and HOST", and is appended to that file
 #
-# Between the two pages, the loop of install.md sends the archive to the new hosts. tests/release runs that page's other commands.
+# Between the two pages, the loop of install.md sends the archive to the new hosts. Its recipes for users other than root
+# follow, and "Start at boot" of distribute.md. tests/release runs the other commands of install.md.
 #
 # The text is run unchanged. Only downloading and compiling are left out: apt, dpkg-query and autoreconf are stubs, and the
 # checkout's Makefile finds the program and the archive built. Its "install" is that of the real Makefile.
@@ -14,6 +15,7 @@
 # shellcheck source=tests/script/page.sh
 . "$here/../script/page.sh"
 checkout=/home/alice/concordfs
+older=concordfs-0.1.0-linux-x86_64 # left by an earlier installation, on every host
 
 on() { # HOST COMMAND
     if [ "$1" = checkout ]; then
@@ -34,6 +36,11 @@ page_lines() {
         { for (i = 1; i <= count; i++) print hosts[i] "$ echo \047" $0 "\047 >>" path }' "$SRCDIR/$1"
 }
 
+fences() { # GUIDE HEADING KIND: prints the fences of that kind, up to the next heading
+    sed -n "/^##* $2\$/,/^##/p" "$SRCDIR/contrib/doc/$1" | sed -n "/^\`\`\`$3\$/,/^\`\`\`\$/p"
+}
+install_recipe() { fences install.md "$1" sh | grep -v '^```' || echo false; } # HEADING
+
 make_checkout() {
     local build=$root$checkout/build stub
     must useradd -m -s /bin/bash alice
@@ -42,7 +49,9 @@ make_checkout() {
     install -D -t "$root$checkout/contrib" "$SRCDIR"/contrib/{run,lib.sh}
     install -D "${program:?}" "$build/concordfs"
     MAKEFLAGS='' make -s -C "$BUILDDIR" static >/dev/null || wrong "make static"
-    (cd "$BUILDDIR" && "$SRCDIR/contrib/static/pack" 1.0 "$build" >/dev/null) || wrong "no archive"
+    (cd "$BUILDDIR" && "$SRCDIR/contrib/static/pack" "$("$program" --version | cut -d ' ' -f 2)" "$build" >/dev/null) ||
+        wrong "no archive"
+    touch "$build/$older.tar.gz"
     cat >"$build/Makefile" <<END
 NO_BUILD = make -o Makefile -o all-am -o concordfs
 all all-am dist-static: ;
@@ -69,6 +78,7 @@ for host in "${host_names[@]}"; do
     boot_with_source "$host"
     must systemctl start ssh nginx
     close_firewall
+    must install -D /bin/false /root/$older/install
 done
 select_host a
 make_checkout
@@ -80,10 +90,29 @@ until_true "nginx serves the published site" on web1 'curl -s localhost:8080 | g
 ends 0 on checkout "cd build && $(grep '^for host in ' "$SRCDIR/contrib/doc/install.md" || echo false)"
 run_page contrib/doc/deploy.md
 
+say "the archive without root, and a sudo that does not search /usr/local/bin"
+ends 0 on checkout "cp build/*.tar.gz ~; cd; PATH=/usr/bin:/bin; $(install_recipe 'Archive without root')"
+select_host a
+echo 'Defaults secure_path=/usr/sbin:/usr/bin' | write /etc/sudoers.d/path
+fails_with 'concordfs: command not found' on checkout 'sudo concordfs --version'
+ends 0 on checkout "$(install_recipe 'If sudo does not find the program')"
+must rm /etc/sudoers.d/path
+
+say "web1, which has used up the README's invitation, changes to the unit"
+select_host web1
+configure_nginx
+must sed -i s,localhost/health,localhost:8080, /etc/concordfs/nginx.conf
+must cp /root/web.inv /etc/concordfs
+fences distribute.md 'Start at boot' shell-session >"$work/boot.md"
+SRCDIR=$work run_page boot.md
+bind_to_mount nginx nginx
+
 say "after a reboot, the laptop has the first file by itself, and so have all members"
 for host in "${host_names[@]}"; do power_off_host "$host"; done
 boot_host laptop
 until_true "the file on the laptop" has_line laptop app/app.conf 'port = 8080'
+boot_host web1
+until_true "the site on web1" on web1 'curl -s localhost:8080 | grep -x hello'
 for host in c b a; do boot_with_source $host; done
 for host in a b c; do until_true "the file on $host" has_line $host app/app.conf 'port = 8080'; done
 ends 0 on c 'echo rebooted >/mnt/cfg/note'
@@ -95,7 +124,7 @@ until_true "the warning" journal_has concordfs-mount@new warning 'already has on
 
 say "uninstalling"
 ends 0 on checkout 'sudo concordfs umount /mnt/cfg && sudo make -C build uninstall'
-ends 0 on laptop 'concordfs umount /mnt/cfg && concordfs-*/install --remove'
+ends 0 on laptop "concordfs umount /mnt/cfg && rm -r $older && concordfs-*/install --remove"
 for host in a laptop; do silent "files left on $host" on $host 'find /usr/local /sbin/ -path "*concordfs*" ! -type d'; done
 
 say "an installation elsewhere leaves /sbin alone, and none touches the helper of a package"
