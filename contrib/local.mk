@@ -1,6 +1,6 @@
 # Setting up (run, check), and the checks on the house itself.
 EXTRA_DIST += contrib/README.md contrib/arrows contrib/check contrib/conditions.py contrib/cover contrib/fleet contrib/format contrib/lib.sh \
-	contrib/lint contrib/mutate contrib/mutate.equivalent contrib/run contrib/tidy contrib/variant
+	contrib/lint contrib/mutate contrib/mutate.equivalent contrib/run contrib/tidy contrib/unused contrib/variant
 dist_check_SCRIPTS += contrib/test_check.sh contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
 TESTS += contrib/test_check.sh contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
 

@@ -45,7 +45,7 @@ build_says() { # what the clang build prints
 }
 
 mkdir contrib build
-cp "$SRCDIR/contrib/lint" "$SRCDIR/contrib/lib.sh" "$SRCDIR/contrib/variant" contrib
+cp "$SRCDIR/contrib/lint" "$SRCDIR/contrib/lib.sh" "$SRCDIR/contrib/unused" "$SRCDIR/contrib/variant" contrib
 cp "$SRCDIR/.clang-tidy" "$SRCDIR/.clang-format" .
 build_says ''
 printf 'build\nout\n' >.gitignore
@@ -53,6 +53,7 @@ git init -q
 plant old
 echo 'int  old;' >old.h
 plant goes
+echo '#define CALLED in_old, in_goes, in_split, in_new, in_last' >callers.h
 commit
 since=$(git rev-parse HEAD)
 ci=false recent=
@@ -104,6 +105,12 @@ echo 'int  badly_formatted;' >new.h
 wants 1 'new.h:1'
 says '^FAIL: clang-format$'
 rm new.h
+
+# A function without a caller is a finding in any file. Its declaration, a comment and a string are no callers.
+printf '/* in_old() */\nconst char *name = "in_old()";\n' >callers.h
+wants 1 ''
+says '^old.c:2: nothing uses the function in_old$'
+git checkout -q callers.h
 
 # A warning of the build is a finding in any file.
 build_says "$folder/old.c:1:1: warning: x"

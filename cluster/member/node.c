@@ -43,12 +43,6 @@ bool node_arrival(const struct node *node, uint64_t *ret_done, uint64_t *ret_who
     return transfer_arrival(&node->transfer, ret_done, ret_whole);
 }
 
-bool node_is_busy(const struct node *node)
-{
-    return proposer_busy(&node->proposer) || node->writer.token.held ||
-           node->applier.token.held || !reads_are_idle(&node->reads);
-}
-
 enum err_code node_fault(const struct node *node, struct err *ret_err)
 {
     const struct common *common = &node->common;

@@ -111,8 +111,6 @@ enum err_code node_open(struct node **ret, const struct node_options *options,
 bool node_turn(struct node *node);
 /* When a turn is due although nothing happened (monotonic ns); INT64_MAX: never. */
 int64_t node_next_wake_ns(const struct node *node);
-/* Jobs in flight or requests unanswered: the loop may spin a little before it sleeps. */
-bool node_is_busy(const struct node *node);
 /* OK while the member lives; else the fault. */
 enum err_code node_fault(const struct node *node, struct err *ret_err);
 

@@ -904,11 +904,6 @@ struct tls_validity net_tls_validity(struct net *net)
     return tls_context_validity(tls->server ? tls->server : tls->client);
 }
 
-struct net_listener *net_tls_below(const struct net_listener *listener)
-{
-    return ((const struct tls_listener *)listener)->below;
-}
-
 void net_tls_peer_name(const struct net_stream *door, struct buf *ret)
 {
     X509 *certificate = SSL_get0_peer_certificate(stream_of(door)->ssl);

@@ -59,8 +59,6 @@ void net_tls_turn(struct net *net);
 void net_tls_replace_key(struct net *net, const struct key_secret *secret);
 /* As tls_context_validity. Returns zeros if net is NULL. */
 struct tls_validity net_tls_validity(struct net *net);
-/* The listener of the net below. */
-struct net_listener *net_tls_below(const struct net_listener *listener);
 /* Appends the last common name of the peer's certificate in UTF-8, or nothing if it has none. */
 void net_tls_peer_name(const struct net_stream *stream, struct buf *ret);
 /* Appends the fingerprint of the key that the peer has proved. Only with member and want_turn. */

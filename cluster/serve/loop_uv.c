@@ -260,10 +260,6 @@ struct reports *member_reports(struct member *member)
 {
     return member->reports;
 }
-const char *member_data_path(const struct member *member)
-{
-    return member->folder.path;
-}
 struct uv_loop_s *member_loop(struct member *member)
 {
     return event_loop_uv(member->events);

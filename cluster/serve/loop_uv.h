@@ -45,8 +45,7 @@ struct member_options {
 enum err_code member_open(struct member **ret, const struct member_options *options,
                           struct err *err) MUST_USE;
 struct kv *member_kv(struct member *member);
-struct reports *member_reports(struct member *member);          /* of hosts: cluster/fleet/reports.h */
-const char *member_data_path(const struct member *member);      /* absolute */
+struct reports *member_reports(struct member *member); /* of hosts: cluster/fleet/reports.h */
 struct uv_loop_s *member_loop(struct member *member);
 struct event_loop *member_events(struct member *member);
 /* It has joined and has not caught up yet: what it is asked waits for a state that is on its way. */

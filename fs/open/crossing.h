@@ -11,7 +11,7 @@
  *     file as the writer sees it. But it does not restore a bit whose removal its caller could not
  *     see, because chmod(1) copies the bits that it is not told to change.
  *   - After any other change, or for a new owner, staged permissions can only take rights away. A
- * stored record does not say who has changed it, nor how long that change had been staged itself.
+ *     stored record does not say who has changed it, nor how long that change had been staged.
  *   - A write or a chown clears the set-ID bits of whichever mode the file has at the save.
  *
  * Loop thread only.

@@ -590,11 +590,6 @@ void op_answer_statfs(struct fs_op *op, const struct statvfs *statfs)
     op_answer(op, &(struct kernel_answer){.kind = KERNEL_ANSWER_STATFS, .statfs = *statfs});
 }
 
-void op_answer_none(struct fs_op *op)
-{
-    op_answer(op, &(struct kernel_answer){.kind = KERNEL_ANSWER_NONE});
-}
-
 /* ---- the node of an answer ---- */
 
 static bool node_shows(const struct node *node, const struct fs_file *file)

@@ -418,11 +418,6 @@ void store_begin(struct store *store)
     written_begin(&store->written, store->state.revision);
 }
 
-size_t store_batch_bytes(const struct store *store)
-{
-    return batch_bytes(store->batch);
-}
-
 /* What a session remembers of an answer: the code, whether the compares held, whether there is a new
  * revision, and why users and roles refused it (enum auth_refusal). */
 #define STATUS_CODE 0xff

@@ -215,8 +215,6 @@ enum err_code store_apply(struct store *store, const struct entry *entry, bool w
 /* A membership entry: configuration is the new state, encoded. The store reads the cluster's level from it. */
 enum err_code store_apply_configuration(struct store *store, const struct entry *entry,
                                         struct bytes configuration, struct err *err) MUST_USE;
-/* Bytes and entries gathered so far: the caller ends a batch before it could fill the write buffer. */
-size_t store_batch_bytes(const struct store *store);
 /* Writes the batch (sync=false) and publishes its revision. On failure (IO, NO_SPACE) the store is dead: every
  * later write call answers the same. Also ends a batch whose store_apply failed, of which nothing is kept. */
 enum err_code store_commit(struct store *store, struct err *err) MUST_USE;

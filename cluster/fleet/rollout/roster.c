@@ -130,11 +130,6 @@ void roster_clear(struct roster *roster)
     roster->has_view = false;
 }
 
-bool roster_is_idle(const struct roster *roster)
-{
-    return range_follower_is_idle(&roster->records);
-}
-
 void roster_free(struct roster *roster)
 {
     CHECK(!roster->hosts);

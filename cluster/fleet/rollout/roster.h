@@ -23,7 +23,6 @@ const struct roster_view *roster_view(struct roster *roster, int64_t now_ms);
 void roster_end_turn(struct roster *roster);
 /* Forgets the hosts, and ends its requests. */
 void roster_clear(struct roster *roster);
-bool roster_is_idle(const struct roster *roster);
 void roster_free(struct roster *roster); /* after roster_clear, once the kv calls back no more */
 
 #define ROSTER_POLL_MS 50

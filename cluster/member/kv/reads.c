@@ -34,13 +34,6 @@ static void release(void *part)
     blob_unref(reads->context);
 }
 
-bool reads_are_idle(const struct reads *reads)
-{
-    return reads->jobs == 0 && list_is_empty(&reads->waiting) && list_is_empty(&reads->asking) &&
-           list_is_empty(&reads->confirmed) && list_is_empty(&reads->early) &&
-           list_is_empty(&reads->lengthy) && list_is_empty(&reads->starting);
-}
-
 /* ---- reading ---- */
 
 /* Reads a lease. now: wall clock; the time left is an estimate, for people. */

@@ -89,7 +89,5 @@ void reads_state(struct reads *reads, const struct raft_read_state *state);
 /* Ends the reads that are past their deadline with TIMEOUT, except those that are being served or
  * only wait for other reads. Returns the next deadline, or INT64_MAX if there is none. */
 int64_t reads_expire(struct reads *reads, int64_t now_ns);
-/* Returns true if no read is waiting or being served. Those that wait for a repair do not count. */
-bool reads_are_idle(const struct reads *reads);
 
 #endif
