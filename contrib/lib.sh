@@ -12,6 +12,8 @@
 
 set -eu
 top=$(cd "$(dirname "$0")/.." && pwd)
+# The tests run in another folder.
+case ${RAFT_TESTDATA:-/} in /*) ;; *) RAFT_TESTDATA=$PWD/$RAFT_TESTDATA ;; esac
 
 build_packages="autoconf automake make gcc libc6-dev pkg-config libfuse3-dev fuse3 libuv1-dev
  libnghttp2-dev libssl-dev libjansson-dev libcrypt-dev libleveldb-dev libprotobuf-c-dev protobuf-c-compiler libcmocka-dev
