@@ -21,9 +21,6 @@
 #include "proto/base/mem.h"
 #include "proto/status.h"
 
-/* Each name is between two commas, so that strstr matches only whole names. */
-#define ALLOWED_OPTIONS ",prefix,allow_other,noallow_other,owner,uid,gid,fmask,dmask,noexec,ro,"
-
 struct backup_mount {
     struct mount mount;
     struct daemon daemon;
@@ -159,10 +156,7 @@ static enum err_code check_allowed(const char *text, struct err *err)
 {
     for (const char *word = text; *word; word += strcspn(word, ","), word += strspn(word, ",")) {
         int size = (int)strcspn(word, ",=");
-        char *listed = mem_xformat(",%.*s,", size, word);
-        bool is_allowed = strstr(ALLOWED_OPTIONS, listed) != NULL;
-        free(listed);
-        if (!is_allowed)
+        if (!mount_options_is_for_backup(word, (size_t)size))
             return err_set(err, ERR_INVALID, "a backup has no mount option \"%.*s\"", size, word);
     }
     return ERR_OK;

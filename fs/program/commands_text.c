@@ -29,15 +29,15 @@ void commands_text_format(const struct mount_options *options, struct buf *ret)
         buf_append_format(ret, "probe_grace=%" PRId64 "ms\n", options->probe_grace_ms);
 }
 
-void commands_text_format_options(const struct mount_options *options, const char *const *names,
-                                  size_t count, struct buf *ret)
+void commands_text_format_view(const struct mount_options *options, struct buf *ret)
 {
-    for (size_t i = 0; i < count; i++) {
-        const char *value = mount_options_get(options, names[i]);
-        if (value && mount_options_is_flag(names[i]))
-            buf_append_format(ret, "%s\n", names[i]);
+    size_t place = 0;
+    for (const char *name; (name = mount_options_next_in_view(&place)) != NULL;) {
+        const char *value = mount_options_get(options, name);
+        if (value && mount_options_is_flag(name))
+            buf_append_format(ret, "%s\n", name);
         else
-            format_command(names[i], value, ret);
+            format_command(name, value, ret);
     }
 }
 
@@ -52,26 +52,26 @@ static void unescape(char *text)
     *to = '\0';
 }
 
-enum err_code commands_text_parse(char *text, struct mount_options *ret, struct err *err)
-{
-    static const char *const names[] = {
-        "check",       "on_change", "probe", "check_uses_candidate", "on_change_timeout",
-        "probe_grace", "render"};
-    return commands_text_parse_options(text, names, ARRAY_COUNT(names), ret, err);
-}
-
-enum err_code commands_text_parse_options(char *text, const char *const *names, size_t count,
-                                          struct mount_options *ret, struct err *err)
+static enum err_code parse(char *text, enum mount_option_keeping keeping, struct mount_options *ret,
+                           struct err *err)
 {
     char *rest = NULL;
     for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
         unescape(line);
         const char *name = strsep(&line, "=");
-        bool is_known = false;
-        for (size_t i = 0; i < count; i++)
-            is_known |= strcmp(name, names[i]) == 0;
+        bool is_known = mount_options_keeping(name) == keeping;
         if (!is_known || mount_options_set(ret, name, line, NULL) != ERR_OK)
             return err_set(err, ERR_OUTDATED, "the option \"%s\" is from a newer version", name);
     }
     return ERR_OK;
+}
+
+enum err_code commands_text_parse(char *text, struct mount_options *ret, struct err *err)
+{
+    return parse(text, KEPT_IN_COMMANDS, ret, err);
+}
+
+enum err_code commands_text_parse_view(char *text, struct mount_options *ret, struct err *err)
+{
+    return parse(text, KEPT_IN_VIEW, ret, err);
 }

@@ -9,10 +9,9 @@ void commands_text_format(const struct mount_options *options, struct buf *ret);
 /* Changes text, from which ret borrows. OUTDATED: an option or its value is unknown. */
 enum err_code commands_text_parse(char *text, struct mount_options *ret, struct err *err) MUST_USE;
 
-/* These do the same for the count options in names. */
-void commands_text_format_options(const struct mount_options *options, const char *const *names,
-                                  size_t count, struct buf *ret);
-enum err_code commands_text_parse_options(char *text, const char *const *names, size_t count,
-                                          struct mount_options *ret, struct err *err) MUST_USE;
+/* These do the same for the options that are KEPT_IN_VIEW. */
+void commands_text_format_view(const struct mount_options *options, struct buf *ret);
+enum err_code commands_text_parse_view(char *text, struct mount_options *ret,
+                                       struct err *err) MUST_USE;
 
 #endif

@@ -11,6 +11,9 @@
 
 enum kind { FLAG, SWITCH, TEXT, LABEL, NUMBER, OCTAL, DURATION, SIZE, CHOICE, PASSED_OVER };
 
+/* The commands that take an option. */
+enum use { FOR_MOUNT = 1, FOR_SYNC = 2, FOR_BACKUP = 4, FOR_ALL = 7 };
+
 /* One option: what it is called, and where it goes. A FLAG writes value; a NUMBER is at least
  * value; a SWITCH may say "on" or "off", and is on without either; a CHOICE lists the words of its
  * enum, separated by '|'; a LABEL is a text that may be in double quotes. */
@@ -20,110 +23,109 @@ struct option {
     size_t offset;
     int value;
     const char *words;
+    unsigned uses;
+    enum mount_option_keeping keeping;
 };
 
 #define OF_TABLE 1
 #define AT(member) offsetof(struct mount_options, member)
 
 static const struct option options_table[] = {
-    {"prefix", TEXT, AT(fs.prefix), 0, NULL},
-    {"timeo", DURATION, AT(fs.timeo_ms), 0, NULL},
-    {"reads", CHOICE, AT(fs.reads), 0, "strict|local|lease"},
-    {"locks", CHOICE, AT(fs.locks), 0, "cluster|local"},
-    {"fence", CHOICE, AT(fs.fence), 0, "file|mount"},
-    {"times", CHOICE, AT(times), 0, "arrival|cluster"},
-    {"restart", CHOICE, AT(restart), 0, "off|on"},
-    {"restart_limit", NUMBER, AT(restart_limit), 1, NULL},
-    {"uid", NUMBER, AT(fs.uid), 0, NULL},
-    {"gid", NUMBER, AT(fs.gid), 0, NULL},
-    {"owner", TEXT, AT(owner), 0, NULL},
-    {"fmask", OCTAL, AT(fs.fmask), 0, NULL},
-    {"dmask", OCTAL, AT(fs.dmask), 0, NULL},
-    {"context", LABEL, AT(labels.context), 0, NULL},
-    {"fscontext", LABEL, AT(labels.fscontext), 0, NULL},
-    {"defcontext", LABEL, AT(labels.defcontext), 0, NULL},
-    {"rootcontext", LABEL, AT(labels.rootcontext), 0, NULL},
-    {"max_file_size", SIZE, AT(fs.file_size_max), 0, NULL},
-    {"data", TEXT, AT(data_path), 0, NULL},
-    {"name", TEXT, AT(member_name), 0, NULL},
-    {"listen", TEXT, AT(listen), 0, NULL},
-    {"advertise", TEXT, AT(advertise), 0, NULL},
-    {"join", TEXT, AT(join), 0, NULL},
-    {"learner", FLAG, AT(learner), 1, NULL},
-    {"listen_client", TEXT, AT(listen_client), 0, NULL},
-    {"advertise_client", TEXT, AT(advertise_client), 0, NULL},
-    {"listen_hosts", TEXT, AT(listen_hosts), 0, NULL},
-    {"advertise_hosts", TEXT, AT(advertise_hosts), 0, NULL},
-    {"listen_metrics", TEXT, AT(listen_metrics), 0, NULL},
-    {"watch_progress", TEXT, AT(progress), 0, NULL},
-    {"cert", TEXT, AT(certificate), 0, NULL},
-    {"key", TEXT, AT(key), 0, NULL},
-    {"client_ca", TEXT, AT(client_authority), 0, NULL},
-    {"peer_cert", TEXT, AT(peer_certificate), 0, NULL},
-    {"peer_key", TEXT, AT(peer_key), 0, NULL},
-    {"peer_ca", TEXT, AT(peer_authority), 0, NULL},
-    {"on_change", TEXT, AT(on_change), 0, NULL},
-    {"on_change_timeout", DURATION, AT(on_change_timeout_ms), 0, NULL},
-    {"check", TEXT, AT(check), 0, NULL},
-    {"check_uses_candidate", FLAG, AT(check_uses_candidate), 1, NULL},
-    {"render", TEXT, AT(render), 0, NULL},
-    {"probe", TEXT, AT(probe), 0, NULL},
-    {"probe_grace", DURATION, AT(probe_grace_ms), 0, NULL},
-    {"forget_commands", FLAG, AT(forgets_commands), 1, NULL},
-    {"endpoints", TEXT, AT(endpoints), 0, NULL},
-    {"cacert", TEXT, AT(authority), 0, NULL},
-    {"login", TEXT, AT(login), 0, NULL},
-    {"password_file", TEXT, AT(password_file), 0, NULL},
-    {"ro", FLAG, AT(fs.read_only), 1, NULL},
-    {"rw", FLAG, AT(fs.read_only), 0, NULL},
-    {"inotify", SWITCH, AT(fs.inotify), 0, NULL},
-    {"noinotify", FLAG, AT(fs.inotify), 0, NULL},
-    {"allow_other", FLAG, AT(allow_other), 1, NULL},
-    {"noallow_other", FLAG, AT(allow_other), 0, NULL},
-    {"dev_suid", FLAG, AT(allow_dev_suid), 1, NULL},
-    {"debug", FLAG, AT(debug), 1, NULL},
-    {"noexec", FLAG, AT(no_exec), 1, NULL},
-    {"exec", FLAG, AT(no_exec), 0, NULL},
-    {"sync", FLAG, AT(is_sync), 1, NULL},
-    {"async", FLAG, AT(is_sync), 0, NULL},
+    /* A stored view is compared as a text, so the order of its options must not change. */
+    {"prefix", TEXT, AT(fs.prefix), 0, NULL, FOR_ALL, KEPT_IN_VIEW},
+    {"owner", TEXT, AT(owner), 0, NULL, FOR_ALL, KEPT_IN_VIEW},
+    {"uid", NUMBER, AT(fs.uid), 0, NULL, FOR_MOUNT | FOR_BACKUP, KEPT_IN_VIEW},
+    {"gid", NUMBER, AT(fs.gid), 0, NULL, FOR_MOUNT | FOR_BACKUP, KEPT_IN_VIEW},
+    {"fmask", OCTAL, AT(fs.fmask), 0, NULL, FOR_ALL, KEPT_IN_VIEW},
+    {"dmask", OCTAL, AT(fs.dmask), 0, NULL, FOR_ALL, KEPT_IN_VIEW},
+    {"allow_other", FLAG, AT(allow_other), 1, NULL, FOR_MOUNT | FOR_BACKUP, KEPT_IN_VIEW},
+    {"noallow_other", FLAG, AT(allow_other), 0, NULL, FOR_MOUNT | FOR_BACKUP, KEPT_IN_VIEW},
+    {"context", LABEL, AT(labels.context), 0, NULL, FOR_MOUNT, KEPT_IN_VIEW},
+    {"fscontext", LABEL, AT(labels.fscontext), 0, NULL, FOR_MOUNT, KEPT_IN_VIEW},
+    {"defcontext", LABEL, AT(labels.defcontext), 0, NULL, FOR_MOUNT, KEPT_IN_VIEW},
+    {"rootcontext", LABEL, AT(labels.rootcontext), 0, NULL, FOR_MOUNT, KEPT_IN_VIEW},
+    {"times", CHOICE, AT(times), 0, "arrival|cluster", FOR_MOUNT, KEPT_IN_VIEW},
+
+    {"timeo", DURATION, AT(fs.timeo_ms), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"reads", CHOICE, AT(fs.reads), 0, "strict|local|lease", FOR_MOUNT, NOT_KEPT},
+    {"locks", CHOICE, AT(fs.locks), 0, "cluster|local", FOR_MOUNT, NOT_KEPT},
+    {"fence", CHOICE, AT(fs.fence), 0, "file|mount", FOR_MOUNT, NOT_KEPT},
+    {"restart", CHOICE, AT(restart), 0, "off|on", FOR_MOUNT, NOT_KEPT},
+    {"restart_limit", NUMBER, AT(restart_limit), 1, NULL, FOR_MOUNT, NOT_KEPT},
+    {"max_file_size", SIZE, AT(fs.file_size_max), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"data", TEXT, AT(data_path), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"name", TEXT, AT(member_name), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"listen", TEXT, AT(listen), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"advertise", TEXT, AT(advertise), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"join", TEXT, AT(join), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"learner", FLAG, AT(learner), 1, NULL, FOR_MOUNT, NOT_KEPT},
+    {"listen_client", TEXT, AT(listen_client), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"advertise_client", TEXT, AT(advertise_client), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"listen_hosts", TEXT, AT(listen_hosts), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"advertise_hosts", TEXT, AT(advertise_hosts), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"listen_metrics", TEXT, AT(listen_metrics), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"watch_progress", TEXT, AT(progress), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"cert", TEXT, AT(certificate), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"key", TEXT, AT(key), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"client_ca", TEXT, AT(client_authority), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"peer_cert", TEXT, AT(peer_certificate), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"peer_key", TEXT, AT(peer_key), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"peer_ca", TEXT, AT(peer_authority), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"on_change", TEXT, AT(on_change), 0, NULL, FOR_MOUNT | FOR_SYNC, KEPT_IN_COMMANDS},
+    {"on_change_timeout", DURATION, AT(on_change_timeout_ms), 0, NULL, FOR_MOUNT | FOR_SYNC,
+     KEPT_IN_COMMANDS},
+    {"check", TEXT, AT(check), 0, NULL, FOR_MOUNT | FOR_SYNC, KEPT_IN_COMMANDS},
+    {"check_uses_candidate", FLAG, AT(check_uses_candidate), 1, NULL, FOR_MOUNT | FOR_SYNC,
+     KEPT_IN_COMMANDS},
+    {"render", TEXT, AT(render), 0, NULL, FOR_SYNC, KEPT_IN_COMMANDS},
+    {"probe", TEXT, AT(probe), 0, NULL, FOR_MOUNT | FOR_SYNC, KEPT_IN_COMMANDS},
+    {"probe_grace", DURATION, AT(probe_grace_ms), 0, NULL, FOR_MOUNT | FOR_SYNC, KEPT_IN_COMMANDS},
+    {"forget_commands", FLAG, AT(forgets_commands), 1, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"endpoints", TEXT, AT(endpoints), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"cacert", TEXT, AT(authority), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"login", TEXT, AT(login), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"password_file", TEXT, AT(password_file), 0, NULL, FOR_MOUNT | FOR_SYNC, NOT_KEPT},
+    {"ro", FLAG, AT(fs.read_only), 1, NULL, FOR_MOUNT | FOR_BACKUP, NOT_KEPT},
+    {"rw", FLAG, AT(fs.read_only), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"inotify", SWITCH, AT(fs.inotify), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"noinotify", FLAG, AT(fs.inotify), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"dev_suid", FLAG, AT(allow_dev_suid), 1, NULL, FOR_MOUNT, NOT_KEPT},
+    {"debug", FLAG, AT(debug), 1, NULL, FOR_MOUNT, NOT_KEPT},
+    {"noexec", FLAG, AT(no_exec), 1, NULL, FOR_MOUNT | FOR_BACKUP, NOT_KEPT},
+    {"exec", FLAG, AT(no_exec), 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"sync", FLAG, AT(is_sync), 1, NULL, FOR_MOUNT, NOT_KEPT},
+    {"async", FLAG, AT(is_sync), 0, NULL, FOR_MOUNT, NOT_KEPT},
     /* fstab's and mount's own words */
-    {"defaults", PASSED_OVER, 0, 0, NULL},
-    {"auto", PASSED_OVER, 0, 0, NULL},
-    {"noauto", PASSED_OVER, 0, 0, NULL},
-    {"nofail", PASSED_OVER, 0, 0, NULL},
-    {"_netdev", PASSED_OVER, 0, 0, NULL},
-    {"user", PASSED_OVER, 0, 0, NULL},
-    {"users", PASSED_OVER, 0, 0, NULL},
-    {"nosuid", PASSED_OVER, 0, 0, NULL},
-    {"nodev", PASSED_OVER, 0, 0, NULL},
-    {"noatime", PASSED_OVER, 0, 0, NULL},
-    {"relatime", PASSED_OVER, 0, 0, NULL},
-    {"nodiratime", PASSED_OVER, 0, 0, NULL},
-    {"lazytime", PASSED_OVER, 0, 0, NULL},
-    {"dirsync", PASSED_OVER, 0, 0, NULL},
-    {"nouser", PASSED_OVER, 0, 0, NULL},
-    {"group", PASSED_OVER, 0, 0, NULL},
-    {"comment", PASSED_OVER, 0, 0, NULL},
-    {"default_permissions", PASSED_OVER, 0, 0, NULL},
-    {"remount", PASSED_OVER, 0, 0, NULL},
+    {"defaults", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"auto", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"noauto", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nofail", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"_netdev", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"user", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"users", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nosuid", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nodev", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"noatime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"relatime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nodiratime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"lazytime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"dirsync", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nouser", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"group", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"comment", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"default_permissions", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"remount", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
     /* Without a line in fstab, mount(8) takes the options of a remount from the mount table. */
-    {"user_id", PASSED_OVER, 0, OF_TABLE, NULL},
-    {"group_id", PASSED_OVER, 0, OF_TABLE, NULL},
-    {"max_read", PASSED_OVER, 0, OF_TABLE, NULL},
-    {"seclabel", PASSED_OVER, 0, OF_TABLE, NULL},
+    {"user_id", PASSED_OVER, 0, OF_TABLE, NULL, FOR_MOUNT, NOT_KEPT},
+    {"group_id", PASSED_OVER, 0, OF_TABLE, NULL, FOR_MOUNT, NOT_KEPT},
+    {"max_read", PASSED_OVER, 0, OF_TABLE, NULL, FOR_MOUNT, NOT_KEPT},
+    {"seclabel", PASSED_OVER, 0, OF_TABLE, NULL, FOR_MOUNT, NOT_KEPT},
 };
 static_assert(ARRAY_COUNT(options_table) <= MOUNT_OPTIONS_MAX, "each option can be noted as given");
 
 static bool is_offered(const struct option *option, bool to_sync_client)
 {
-    static const char *const shared[] = {
-        "prefix", "timeo", "owner", "fmask", "dmask", "data", "name", "join", "on_change", "on_change_timeout",
-        "check", "check_uses_candidate", "probe", "probe_grace", "forget_commands", "endpoints", "cacert", "cert",
-        "key", "login", "password_file"};
-    for (size_t i = 0; i < ARRAY_COUNT(shared); i++)
-        if (strcmp(option->name, shared[i]) == 0)
-            return true;
-    return (option->offset == AT(render)) == to_sync_client;
+    return option->uses & (to_sync_client ? FOR_SYNC : FOR_MOUNT);
 }
 
 void mount_options_init(struct mount_options *options, uid_t uid, gid_t gid, bool is_root)
@@ -321,6 +323,28 @@ bool mount_options_is_flag(const char *name)
     const struct option *option = option_find(name, strlen(name));
     CHECK(option);
     return option->kind == FLAG;
+}
+
+bool mount_options_is_for_backup(const char *name, size_t size)
+{
+    const struct option *option = option_find(name, size);
+    return option && option->uses & FOR_BACKUP;
+}
+
+enum mount_option_keeping mount_options_keeping(const char *name)
+{
+    const struct option *option = option_find(name, strlen(name));
+    return option ? option->keeping : NOT_KEPT;
+}
+
+const char *mount_options_next_in_view(size_t *place)
+{
+    while (*place < ARRAY_COUNT(options_table)) {
+        const struct option *option = &options_table[(*place)++];
+        if (option->keeping == KEPT_IN_VIEW)
+            return option->name;
+    }
+    return NULL;
 }
 
 static void list_options(bool of_sync_client, struct buf *to)

@@ -10,6 +10,8 @@
 
 enum mount_restart { MOUNT_RESTART_OFF, MOUNT_RESTART_ON, MOUNT_RESTART_UNSAID };
 enum mount_times { MOUNT_TIMES_ARRIVAL, MOUNT_TIMES_CLUSTER, MOUNT_TIMES_UNSAID };
+/* The file in which a client remembers an option for its next start (remembered.h). */
+enum mount_option_keeping { NOT_KEPT, KEPT_IN_VIEW, KEPT_IN_COMMANDS };
 
 struct mount_options {
     struct fs_options fs;
@@ -62,6 +64,12 @@ const char *mount_options_get(const struct mount_options *options, const char *n
 bool mount_options_decides(const struct mount_options *options, const char *name);
 /* Returns true if the option name takes no value. */
 bool mount_options_is_flag(const char *name);
+/* Returns true if a mounted backup takes the option whose name is the first size bytes of name. */
+bool mount_options_is_for_backup(const char *name, size_t size);
+/* Returns NOT_KEPT for an unknown name too. */
+enum mount_option_keeping mount_options_keeping(const char *name);
+/* Returns the name of the next option that is KEPT_IN_VIEW, or NULL. *place begins at 0. */
+const char *mount_options_next_in_view(size_t *place);
 /* Sets the option name as in from, which has it. The value is borrowed. */
 void mount_options_copy(struct mount_options *options, const struct mount_options *from,
                         const char *name);

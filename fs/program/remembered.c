@@ -208,10 +208,6 @@ void remembered_store(const struct datadir *folder, const struct daemon *daemon,
 
 /* ---- the view ---- */
 
-static const char *const view_names[] = {
-    "prefix",        "owner",   "uid",       "gid",        "fmask",       "dmask", "allow_other",
-    "noallow_other", "context", "fscontext", "defcontext", "rootcontext", "times"};
-
 /* Returns true if it has set the option. A label may have come from the mount point rather than
  * from the command line, so it always stays. */
 static bool recall_option(const struct daemon *daemon, const struct mount_options *stored,
@@ -239,14 +235,10 @@ static bool merge_view(const struct daemon *daemon, const struct mount_options *
                        bool is_complete, struct mount_options *options)
 {
     bool has_recalled = false;
-    for (size_t i = 0; i < ARRAY_COUNT(view_names); i++)
-        has_recalled |= recall_option(daemon, stored, view_names[i], is_complete, options);
+    size_t place = 0;
+    for (const char *name; (name = mount_options_next_in_view(&place)) != NULL;)
+        has_recalled |= recall_option(daemon, stored, name, is_complete, options);
     return has_recalled;
-}
-
-static enum err_code parse_view(char *text, struct mount_options *ret, struct err *err)
-{
-    return commands_text_parse_options(text, view_names, ARRAY_COUNT(view_names), ret, err);
 }
 
 enum err_code remembered_recall_view(const struct datadir *folder, const struct daemon *daemon,
@@ -254,7 +246,8 @@ enum err_code remembered_recall_view(const struct datadir *folder, const struct 
                                      struct err *err)
 {
     struct mount_options stored = {0};
-    enum err_code code = read_options(folder, VIEW_FILE_NAME, parse_view, options, &stored, err);
+    enum err_code code =
+        read_options(folder, VIEW_FILE_NAME, commands_text_parse_view, options, &stored, err);
     if (!code || code == ERR_NOT_FOUND)
         return merge_view(daemon, &stored, is_complete, options) ? shown_owner_resolve(options, err)
                                                                  : ERR_OK;
@@ -276,7 +269,7 @@ void remembered_store_view(const struct datadir *folder, const struct daemon *da
 {
     struct buf text = {0};
     struct err err = {0};
-    commands_text_format_options(options, view_names, ARRAY_COUNT(view_names), &text);
+    commands_text_format_view(options, &text);
     if (store_text(folder, VIEW_FILE_NAME, &text, &err) != ERR_OK)
         announce(daemon, mem_xformat("cannot store the options for the next start: %s", err.text));
 }
@@ -328,14 +321,14 @@ bool remembered_has_options(const char *data_path, const struct mount_options *o
     is_known &= peek(data_path, VIEW_FILE_NAME, &before);
     char *view_text = bytes_to_text(bytes_skip(buf_bytes(&before), view_offset));
     is_known &= commands_text_parse(commands_text, &commands, NULL) == ERR_OK &&
-                parse_view(view_text, &view, NULL) == ERR_OK;
+                commands_text_parse_view(view_text, &view, NULL) == ERR_OK;
     if (options->forgets_render)
         commands.render = NULL;
     merge(NULL, &commands, &merged);
     merge_view(NULL, &view, options->forgets_commands, &merged);
     if (mount_options_has_commands(&merged))
         commands_text_format(&merged, &after);
-    commands_text_format_options(&merged, view_names, ARRAY_COUNT(view_names), &after);
+    commands_text_format_view(&merged, &after);
     bool is_same = is_known && bytes_equal(buf_bytes(&before), buf_bytes(&after));
     free(commands_text);
     free(view_text);
