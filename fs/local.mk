@@ -124,7 +124,8 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/remembered.c fs/program/remembered.h fs/program/standby.c fs/program/standby.h \
 	fs/program/cmd_remount.c fs/program/mount_remount.c fs/program/mount_remount.h \
 	fs/program/oom.c fs/program/oom.h \
-	fs/program/keeper.c fs/program/keeper.h fs/program/mount_restart.c fs/program/mount_restart.h \
+	fs/program/keeper.c fs/program/keeper.h fs/program/keeper_link.c fs/program/keeper_link.h \
+	fs/program/mount_status.c fs/program/successor.c fs/program/successor.h \
 	fs/program/mount_upgrade.c fs/program/mount_upgrade.h
 concordfs_LDADD = \
 	libfs.a libcluster.a libraft.a libmvcc.a libwal.a libproto.a libbase.a \

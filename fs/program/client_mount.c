@@ -7,6 +7,7 @@
 #include "fs/program/client_core.h"
 #include "fs/program/covered.h"
 #include "fs/program/shown_owner.h"
+#include "fs/program/successor.h"
 #include "fs/request/filesystem.h"
 
 struct client_mount {
@@ -221,7 +222,7 @@ static int run(void *context)
     struct err err = {0};
     enum err_code code = client_core_open(core, &err);
     self->mount.events = core->events;
-    mount_restart_yield(&self->mount, code);
+    successor_yield(&self->mount, code);
     if (code == ERR_OK)
         serve(self);
     else

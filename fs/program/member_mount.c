@@ -10,6 +10,7 @@
 #include "cluster/serve/loop_uv.h"
 #include "fs/program/covered.h"
 #include "fs/program/mount.h"
+#include "fs/program/successor.h"
 
 struct member_mount {
     struct mount mount;
@@ -153,7 +154,7 @@ static int run(void *context)
     struct err err = {0};
     umask(0);
     enum err_code code = serve(self, &err);
-    mount_restart_yield(&self->mount, code);
+    successor_yield(&self->mount, code);
     mount_end(&self->mount);
     if (code != ERR_OK)
         mount_say(&self->mount, LOG_LEVEL_ERROR, err.text);

@@ -13,10 +13,11 @@
 #include "fs/kernel/notify.h"
 #include "fs/open/handle.h"
 #include "fs/program/keeper.h"
+#include "fs/program/keeper_link.h"
 #include "fs/program/mount_note.h"
 #include "fs/program/mount_remount.h"
-#include "fs/program/mount_restart.h"
 #include "fs/program/mountpoint.h"
+#include "fs/program/successor.h"
 #include "fs/request/filesystem.h"
 #include "fs/restart/restart.h"
 #include "proto/base/check.h"
@@ -418,7 +419,8 @@ static void begin_stop(struct mount *mount)
     (void)mount_problem(mount); /* the next daemon needs the present inner mounts */
     mount->is_stopping = true;
     mount_upgrade_cancel(mount);
-    mount_restart_end(mount);
+    successor_end();
+    keeper_link_end(mount);
     close_hook(mount);
     event_poll_stop(&mount->poll);
 }
@@ -551,9 +553,8 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
                                             .is_kept = mount->handover->fds[HANDOVER_LINK] >= 0,
                                             .journal = mount->handover->fds[HANDOVER_JOURNAL],
                                             .wake_fd = event_loop_post_fd(mount->events)};
-    enum err_code code = mount_is_successor(mount)
-                             ? mount_restart_resume(mount, &kernel_options, err)
-                             : mount_anew(mount, &kernel_options, err);
+    enum err_code code = mount_is_successor(mount) ? successor_resume(mount, &kernel_options, err)
+                                                   : mount_anew(mount, &kernel_options, err);
     free(fsname);
     if (code != ERR_OK)
         return code;
@@ -634,7 +635,9 @@ void mount_serve(struct mount *mount, const char *remark, const char *warning)
     say_serving(mount, remark);
     if (!mount->is_stopping) {
         mount->is_serving = true;
-        mount_restart_serve(mount);
+        if (mount_is_successor(mount))
+            successor_serve(mount);
+        keeper_link_serve(mount);
         mount_read_requests(mount, true);
         supervisor_ready(handover->fds[HANDOVER_LINK] >= 0 ? handover->peer : getpid());
     }
@@ -676,13 +679,14 @@ static int run_process(void *context)
         keeper_fork(mount->handover, mount->daemon, options->restart_limit, &status))
         return status;
     if (mount_is_successor(mount))
-        mount_restart_begin(mount);
+        successor_begin(mount);
     status = mount->run(mount->run_context);
     if (mount_is_handing_over(mount))
         return run_next(mount);
     /* Its start may have failed before there was a loop. */
     mount->fs = NULL;
-    mount_restart_end(mount);
+    successor_end();
+    keeper_link_end(mount);
     if (!mount->kernel)
         disconnect(mount);
     /* This is decided last, because "umount -f" removes the mount only after it has aborted it. */

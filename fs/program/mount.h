@@ -146,9 +146,5 @@ void mount_write_status_for(const struct mount *mount, uid_t uid, const struct s
  * After that long without progress it is ended, so that the programs that use the mount get errors
  * and do not hang. Does nothing in a first daemon, or once the mount serves or stops. */
 void mount_progress(void *context);
-/* Call it with the result of a start. If a successor has failed for lack of space, it yields to the
- * next one: it exits here without ending the mount, and its keeper starts another daemon later. In
- * all other cases, also without a keeper, this returns and does nothing. */
-void mount_restart_yield(struct mount *mount, enum err_code code);
 
 #endif

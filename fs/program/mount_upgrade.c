@@ -8,8 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/program/keeper_link.h"
 #include "fs/program/mount_remount.h"
-#include "fs/program/mount_restart.h"
 #include "fs/restart/restart.h"
 
 #define STEP_MS 1
@@ -78,12 +78,12 @@ static enum err_code hand_over(struct mount_upgrade *upgrade)
     struct mount *mount = mount_of(upgrade);
     struct restart_facts *facts = restart_facts(mount->fs);
     uint64_t previous = facts->token;
-    enum err_code code = mount_restart_prepare(mount, upgrade->token, &upgrade->failure);
+    enum err_code code = keeper_link_prepare(mount, upgrade->token, &upgrade->failure);
     if (!code)
         code = restart_hand_over(mount->fs, &upgrade->failure);
     if (code) {
         facts->token = previous;
-        mount_restart_unprepare(mount);
+        keeper_link_unprepare(mount);
         return code;
     }
     upgrade->phase = UPGRADE_NONE;
