@@ -56,6 +56,13 @@ install-exec-hook:
 	done
 	@test -n '$(DESTDIR)' || test -e /sbin/mount.concordfs || \
 	  echo "To mount from fstab, run as root: ln -s '$(bindir)/concordfs' /sbin/mount.concordfs"
+# This hook runs last, so that the warning stays on the screen. Only the packages have these folders.
+install-data-hook:
+	@if test -z '$(DESTDIR)' && { test -e /usr/lib/concordfs || test -e /usr/libexec/concordfs; }; then printf '%s\n' >&2 \
+	  'warning: the package concordfs or concordfs-static is also installed, and its units and fstab run /usr/bin/concordfs.' \
+	  'Once the newer of the two programs has run, the older one can refuse the data.' \
+	  'Run "make uninstall", or remove the package and run "make install" again.'; \
+	fi
 uninstall-hook:
 	for helper in $(HELPER_LINKS); do \
 	  rm -f '$(DESTDIR)$(sbindir)'/$$helper || exit; \

@@ -13,5 +13,6 @@ enter_root
 (cd "$BUILDDIR/release-build/amd64" && ../source/contrib/debian/build --static 99 "$work" >/dev/null) || die "no later version"
 
 holds "the checksums" "$(from_page '^sha256sum')" "_amd64.deb: OK"
+try_over_local '^apt install' '^apt remove'
 try_package '^apt install' '^apt remove' "$work"/*.deb
 finish

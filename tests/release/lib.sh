@@ -9,6 +9,8 @@
 #   try_package INSTALL REMOVE NEXT
 #                                installs, upgrades and removes a package. The first two are patterns for from_page, and NEXT is
 #                                the file of a later version
+#   try_over_local INSTALL REMOVE
+#                                installs a package over "make install" and over the archive, follows its advice, and removes it
 # shellcheck source=tests/lib.sh
 . "$(dirname "$0")/../lib.sh"
 need_root
@@ -60,9 +62,38 @@ change_package() { # PATTERN
     is "errors of the package's scripts" "$(grep -E 'not found|scriptlet' "$work/err")" ""
 }
 
+run_make() { MAKEFLAGS='' make -s -C "$BUILDDIR/release-build/amd64" "$@"; }
+messages() { cat "$work/out" "$work/err"; }
+
+try_over_local() {
+    say 'over "make install"'
+    ends 0 run_make install DESTDIR="$root"
+    change_package "$1"
+    holds "the warning" "$(messages)" 'run "make uninstall"'
+    ends 0 run_make uninstall DESTDIR="$root"
+    is "the program" "$(output_of sh -c 'command -v concordfs')" /usr/bin/concordfs
+    change_package "$2"
+
+    say "over the archive, with a mount from fstab"
+    ends 0 from_page '^tar -xzf'
+    echo 'concordfs:/ /mnt/local concordfs data=/var/lib/local-data 0 0' | write /etc/fstab
+    ends 0 inside sh -c 'mkdir -p /mnt/local && mount /mnt/local && echo 8080 >/mnt/local/port'
+    change_package "$1"
+    holds "the warning" "$(messages)" 'run "./install --remove"'
+    holds "the advice" "$(messages)" 'run "concordfs upgrade DIR"'
+    ends 0 inside sh -c 'cd /root/concordfs-*/ && ./install --remove && concordfs upgrade /mnt/local'
+    is "the daemon" "$(output_of readlink "/proc/$(cat "$root/var/lib/local-data/lock")/exe")" /usr/bin/concordfs
+    ends 0 inside sh -c 'concordfs umount /mnt/local && mount /mnt/local'
+    is "the file" "$(output_of cat /mnt/local/port)" 8080
+    ends 0 inside concordfs umount /mnt/local
+    change_package "$2"
+    rm "$root/etc/fstab"
+}
+
 try_package() {
     say "installing"
     change_package "$1"
+    is "advice on a new host" "$(messages | grep '^concordfs:')" ""
     is "the mode of the folder for backups" "$(stat -c %a "$root/var/backups/concordfs")" 700
     local programs
     mapfile -t programs < <(grep -h '^Exec' "$root"/usr/lib/systemd/system/concordfs*.service | grep -o '/usr/[^ ]*' | sort -u)

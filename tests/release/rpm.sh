@@ -31,11 +31,19 @@ ends 0 inside rpm --install /concordfs.rpm
 fails_with 'concordfs conflicts' from_page '^rpm --upgrade'
 ends 0 inside rpm --erase concordfs
 
+try_over_local '^rpm --upgrade' '^rpm --erase'
 try_package '^rpm --upgrade' '^rpm --erase' "$work"/*.rpm
 silent "the installed files" inside rpm --verify concordfs-static
 
 say "nor is it replaced by that package"
 fails_with 'concordfs conflicts' inside rpm --upgrade /concordfs.rpm
+
+say '"make install" warns of the package'
+# The root has no make, so the package's folder is shown on this host, in the mount namespace of the test.
+mount --bind "$root/usr/libexec" /usr/libexec
+holds "the warning" "$(run_make install prefix="$work/prefix" 2>&1)" 'Run "make uninstall", or remove the package'
+silent "a staged installation" run_make install DESTDIR="$work/staged"
+umount /usr/libexec
 
 say "without findmnt, an upgrade names what it cannot do"
 rm "$root/usr/bin/findmnt"

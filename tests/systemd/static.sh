@@ -29,3 +29,14 @@ say "fstab"
 echo 'concordfs:/ /mnt/cfg concordfs data=/var/lib/concordfs-members/cfg 0 0' | write /etc/fstab
 must mount /mnt/cfg
 is "the file" "$(inside cat /mnt/cfg/port)" 8080
+
+say "a package takes the place of the archive, also at the next boot"
+must dpkg -i /concordfs.deb
+holds "the warning" "$(cat "$work/output")" 'run "./install --remove"'
+must sh -c '/root/concordfs-*/install --remove'
+power_off
+boot
+for member in plain cfg; do
+    becomes_healthy /var/lib/concordfs-members/$member
+    is "the program of $member" "$(inside readlink "/proc/$(inside cat /var/lib/concordfs-members/$member/lock)/exe")" /usr/bin/concordfs
+done

@@ -12,6 +12,7 @@ switch_to() { # FILE KIND
     fails_with conflict inside dpkg -i "$1"
     must apt install -y "$1"
     holds "the advice" "$(cat "${work:?}/output")" "Start those that its removal has stopped"
+    holds "the advice for mounts" "$(cat "$work/output")" 'run "concordfs upgrade DIR"'
     is "the mount's unit" "$(property concordfs-mount@cfg MainPID)" "$main"
     is "the file" "$(output_of cat /mnt/cfg/port)" 8080
     must systemctl start concordfs@plain concordfs-backup@cfg.timer
