@@ -5,10 +5,11 @@
 install_packages jq busybox
 cd "$work" || exit 1
 name=concordfs-$VERSION
-is "the files" "$(cd "$release" && echo *)" "SHA256SUMS $name-libraries.txt $name-linux-aarch64.tar.gz $name-linux-x86_64.tar.gz \
-$name-linux.oci.tar $name.tar.xz concordfs-static-$VERSION-1.aarch64.rpm concordfs-static-$VERSION-1.x86_64.rpm \
+is "the files" "$(cd "$release" && echo *)" "SHA256SUMS $name-libraries.txt $name-library-sources.tar \
+$name-linux-aarch64.tar.gz $name-linux-x86_64.tar.gz $name-linux.oci.tar $name.tar.xz \
+concordfs-static-$VERSION-1.aarch64.rpm concordfs-static-$VERSION-1.x86_64.rpm \
 concordfs-static_${VERSION}_amd64.deb concordfs-static_${VERSION}_arm64.deb"
-is "the good checksums" "$(cd "$release" && sha256sum --check SHA256SUMS | grep -c ': OK$')" 9
+is "the good checksums" "$(cd "$release" && sha256sum --check SHA256SUMS | grep -c ': OK$')" 10
 for library in glibc 'gcc-[0-9]*' fuse3 openssl leveldb snappy libuv1 nghttp2 jansson protobuf-c libxcrypt zlib busybox; do
     is "the versions of $library" "$(sed '/^Built with/q' "$release/$name-libraries.txt" | grep -c "^    $library [0-9]")" 2
 done
@@ -18,7 +19,7 @@ blob() { echo "image/blobs/sha256/$(jq -r "$2.digest" "$1" | cut -d : -f 2)"; } 
 files_in() { (cd "$1" && find . ! -type d | sort); }
 
 check_processor() { # ARCHITECTURE MACHINE ELF_NAME
-    local deb=$release/concordfs-static_${VERSION}_$1.deb rpm=$release/concordfs-static-$VERSION-1.$2.rpm manifest copy
+    local deb=$release/concordfs-static_${VERSION}_$1.deb rpm=$release/concordfs-static-$VERSION-1.$2.rpm manifest copy documents texts
     local original=$1/archive/usr/local/bin/concordfs
     say "$1"
     mkdir -p "$1"/{archive,deb,rpm,image}
@@ -33,6 +34,15 @@ check_processor() { # ARCHITECTURE MACHINE ELF_NAME
     for copy in deb/usr rpm/usr image; do silent "the program in $copy" cmp "$original" "$1/$copy/bin/concordfs"; done
     is "the image's processor" "$(jq -r .architecture "$(blob "$manifest" .config)")" "$1"
     is "the image's shell" "$("qemu-$2" -L "$1/image" -E "LD_LIBRARY_PATH=$1/image/lib/$2-linux-gnu" "$1/image/bin/sh" -c 'echo ok')" ok
+
+    for copy in archive/usr/local deb/usr rpm/usr image/usr; do
+        documents=$1/$copy/share/doc/concordfs texts="Apache-2.0 GPL-3 LGPL-2.1"
+        [ $copy != image/usr ] || texts="Apache-2.0 GPL-2 GPL-3 LGPL-2.1"
+        is "the copyright in $copy" "$(head -n 1 "$documents/copyright")" "Copyright The concordfs authors"
+        is "the licences in $copy" "$(cd "$documents/licences/common-licenses" && echo *)" "$texts"
+    done
+    is "the libraries of the image" "$(sed -nE 's/^    ([^ ]*)=([^ ]*) .*/\1 \2/p' "$1/image/usr/share/doc/concordfs/licences/README")" \
+        "$(sed -n "/ for $1;/,/^\$/p" "$release/$name-libraries.txt" | awk '/^ / { print $1, $2 }')"
 
     is "the relations of the .deb" "$(dpkg-deb -f "$deb" Architecture Depends Pre-Depends Provides Replaces Conflicts | xargs)" \
         "Architecture: $1 Conflicts: concordfs"
