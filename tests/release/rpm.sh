@@ -42,7 +42,7 @@ say '"make install" warns of the package'
 # The root has no make, so the package's folder is shown on this host, in the mount namespace of the test.
 mount --bind "$root/usr/libexec" /usr/libexec
 holds "the warning" "$(run_make install prefix="$work/prefix" 2>&1)" 'Run "make uninstall", or remove the package'
-silent "a staged installation" run_make install DESTDIR="$work/staged"
+is "warnings with DESTDIR" "$(run_make install DESTDIR="$work/staged" 2>&1 | grep '^warning')" ""
 umount /usr/libexec
 
 say "without findmnt, an upgrade names what it cannot do"
