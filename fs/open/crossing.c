@@ -1,8 +1,11 @@
 #include "fs/open/crossing.h"
 
+#include <linux/capability.h>
+
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
 #include "fs/open/shown.h"
+#include "fs/tree/capability.h"
 #include "proto/acl.h"
 #include "proto/xattr.h"
 
@@ -85,6 +88,15 @@ bool crossing_clear_set_ids(const struct fs_op *op, struct image *image)
     }
     image->staging.live.attributes.cleared_set_ids |= lost | S_ISUID;
     return lost != 0;
+}
+
+/* The capability costs reads of /proc, so it counts only for a file that shows such bits. */
+bool crossing_resize_keeps_set_ids(const struct fs_op *op, const struct image *image)
+{
+    struct stat attr;
+    image_attr(image, &attr);
+    return op->request.uid == 0 || (attr.st_mode & ACCESS_SET_IDS &&
+                                    capability_covers_file(op->request.pid, CAP_FSETID, &attr));
 }
 
 /* ---- changes that are found in the store ---- */

@@ -39,6 +39,9 @@ void crossing_stage_mode(struct image *image, uint32_t mode);
 /* Stages the removal of the set-ID bits in image, for the write or chown op. Returns true if that
  * changes the mode that image shows. */
 bool crossing_clear_set_ids(const struct fs_op *op, struct image *image);
+/* Returns true if the caller of op, a truncation or FALLOCATE, may keep the set-ID bits that the
+ * kernel has left. It clears only those that it knows of. */
+bool crossing_resize_keeps_set_ids(const struct fs_op *op, const struct image *image);
 
 /* Call these when op has read op->task.file to change its attributes, and when it has committed
  * them, before the images get the changed file. */
