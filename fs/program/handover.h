@@ -78,14 +78,14 @@ int handover_check(const struct handover *handover, int program, int output, pid
 /* Blocks these two signals, or delivers them. */
 void handover_block_signals(bool blocks);
 
-/* From the daemon to its keeper. */
+/* From the daemon to its keeper; keeper_link.h has their order. */
 enum handover_message {
     HANDOVER_PROGRESS = 'p',
     HANDOVER_JOURNALING = 'j', /* with HANDOVER_JOURNAL, before the HANDOVER_MOUNT_FDS */
-    HANDOVER_SERVING = 's',   /* with the HANDOVER_MOUNT_FDS, if it can be restarted and is first */
-    HANDOVER_UPGRADING = 'u', /* with the new program */
-    HANDOVER_ENDING = 'e',    /* deliberately: it must not be restarted */
-    HANDOVER_NO_SPACE = 'n',  /* it cannot start on a full disk, and exits: another one may try */
+    HANDOVER_SERVING = 's',    /* with the HANDOVER_MOUNT_FDS, if the keeper needs them */
+    HANDOVER_UPGRADING = 'u',  /* with the new program */
+    HANDOVER_ENDING = 'e',     /* deliberately: it must not be restarted */
+    HANDOVER_NO_SPACE = 'n',   /* it cannot start on a full disk, and exits: another one may try */
 };
 
 /* Does nothing without a link. Does not block. */

@@ -83,7 +83,8 @@ void keeper_link_serve(struct mount *mount)
     struct handover *handover = mount->handover;
     struct err err;
     size_t count = 0;
-    /* Without a journal, the previous daemon could not be restarted, and has sent no mount. */
+    /* A new keeper lacks the mount. So does one whose last daemon had no journal to restart with.
+     */
     bool sends_mount =
         can_restart(mount) && (mount->has_new_keeper || keeper_link_has_new_journal(mount));
     if (keeper_link_has_new_journal(mount))

@@ -19,6 +19,7 @@
  *     new daemon               PROGRESS..   SERVING        JOURNALING   SERVING with the mount
  *     keeper       old program ───────────▶ new program ──────────────▶ can restart
  *
+ * The extra one ends the time limit too, and a crash before the second ends the mount.
  * Without a keeper, nothing is sent. Loop thread only.
  */
 #ifndef FS_PROGRAM_KEEPER_LINK_H
@@ -34,10 +35,11 @@ const char *keeper_link_why_no_restart(const struct mount *mount);
 
 /* Sends JOURNALING and SERVING, and watches for the end of the keeper. */
 void keeper_link_serve(struct mount *mount);
-/* Brings the table up to date with token, and fills the HANDOVER_MOUNT_FDS, for the keeper or an
- * upgrade. Errors: IO. */
+/* Brings the table of open files up to date, and fills the HANDOVER_MOUNT_FDS, for the keeper or an
+ * upgrade. token identifies the last request to upgrade. Errors: IO. */
 enum err_code keeper_link_prepare(struct mount *mount, uint64_t token, struct err *err) MUST_USE;
-/* Closes these again, and the table too if there is no keeper to use it. */
+/* Closes the copies of the device and the table. Unless a keeper can restart this daemon, also
+ * gives up the claim and the table itself. */
 void keeper_link_unprepare(struct mount *mount);
 /* Sends ENDING, unless an upgrade follows. Can be repeated. */
 void keeper_link_end(struct mount *mount);
