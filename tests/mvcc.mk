@@ -86,6 +86,10 @@ noinst_HEADERS += tests/unit/mvcc/store_fixture.h
 tests_unit_mvcc_test_store_faults_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_store_faults_LDADD = $(MVCC_LIBS)
 
+UNIT += tests/unit/mvcc/test_store_errors
+tests_unit_mvcc_test_store_errors_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_store_errors_LDADD = $(MVCC_LIBS)
+
 UNIT += tests/unit/mvcc/test_store_entries tests/unit/mvcc/test_store_threads
 tests_unit_mvcc_test_store_entries_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_store_entries_LDADD = $(MVCC_LIBS)

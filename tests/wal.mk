@@ -33,6 +33,10 @@ UNIT += tests/unit/wal/test_segment
 tests_unit_wal_test_segment_CFLAGS = $(UNIT_CFLAGS) -pthread
 tests_unit_wal_test_segment_LDADD = $(WAL_TEST_LIBS)
 
+UNIT += tests/unit/wal/test_disk_posix
+tests_unit_wal_test_disk_posix_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_wal_test_disk_posix_LDADD = $(WAL_TEST_LIBS)
+
 # Flushes of the log against the floor.
 EXTRA_PROGRAMS += tests/bench/bench_wal
 tests_bench_bench_wal_LDADD = libwal.a libbase.a

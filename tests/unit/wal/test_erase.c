@@ -157,6 +157,27 @@ static void a_full_disk_only_delays(void **state)
     erase_and_end(&log);
 }
 
+static void entries_may_be_replaced_during_an_erasure(void **state)
+{
+    (void)state;
+    struct log log = log_new(SEGMENT_SIZE_MIN);
+    raft_index mark;
+    wal_erase_begin(log.wal);
+    while (wal_erase_step(log.wal, &mark) == WAL_ERASE_WORKING) {
+        assert_ok(wal_flush(log.wal, NULL));
+        assert_ok(fixture_prepare(log.wal, NULL));
+    }
+    log.last = 11;
+    log.term = 2;
+    assert_ok(fixture_append(log.wal, log.last, log.term, 1, 100, NULL));
+    assert_int_equal(wal_erase_step(log.wal, &mark), WAL_ERASE_NEEDS_MARK);
+    assert_int_equal(mark, log.last);
+    assert_ok(erase(&log));
+    assert_int_equal(wal_erase_step(log.wal, &mark), WAL_ERASE_DONE);
+    assert_int_equal(count_files_with_secret(&log), 0);
+    erase_and_end(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,6 +185,7 @@ int main(void)
         cmocka_unit_test(replaced_entries_need_no_mark),
         cmocka_unit_test(a_crash_in_any_call_keeps_the_log),
         cmocka_unit_test(a_full_disk_only_delays),
+        cmocka_unit_test(entries_may_be_replaced_during_an_erasure),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -331,6 +331,161 @@ static void records_behind_a_seal_are_refused(void **state)
     assert_refused(log, FIRST, end, end + RECORD_HEADER_SIZE);
 }
 
+/* Checks that an opening fails with code and text, and writes nothing. */
+static void assert_opening_fails(struct log *log, enum err_code code, const char *text)
+{
+    struct wal_options options = fixture_options(sim_disk_door(log->sim));
+    struct wal_recovery recovery;
+    uint64_t changes = sim_disk_changes(log->sim);
+    options.create = false;
+    assert_int_equal(wal_open(&options, &log->wal, &recovery, &log->err), code);
+    if (!strstr(log->err.text, text))
+        fail_msg("%s", log->err.text);
+    assert_int_equal(sim_disk_changes(log->sim), changes);
+}
+
+/* Writes a record with a valid checksum into the first segment. */
+static void forge(struct log *log, struct record_place place, enum record_type type,
+                  struct bytes payload)
+{
+    struct buf record = {0};
+    uint64_t offset = place.offset;
+    record_append(&record, &place, type, 0, payload, BYTES_EMPTY);
+    sim_disk_poke(log->sim, FIRST, offset, record.data, record.size);
+    buf_release(&record);
+}
+
+static void a_header_of_another_format_is_refused(void **state)
+{
+    struct log *log = *state;
+    struct record_place start = {.segment = 1, .opening = 1};
+    uint8_t head[RECORD_HEAD_SIZE];
+    kill_log(log);
+    record_put_head(
+        head, &(struct record_head){RECORD_VERSION + 1, true, SEGMENT_SIZE_MIN, FIXTURE_IDENTITY});
+    forge(log, start, RECORD_HEAD, bytes_of(head, sizeof head));
+    assert_opening_fails(log, ERR_INVALID, "use the version of concordfs that wrote it");
+    forge(log, start, RECORD_HEAD, bytes_of(head, 8));
+    assert_opening_fails(log, ERR_CORRUPT, "no valid segment header");
+}
+
+static void intact_records_that_do_not_fit_are_refused(void **state)
+{
+    struct log *log = *state;
+    save(log);
+    struct record_place place = log->wal->place;
+    mark(log, 1);
+    kill_log(log);
+    forge(log, place, RECORD_END, BYTES_EMPTY);
+    assert_opening_fails(log, ERR_CORRUPT, "the segment ends too early");
+    place.previous++;
+    forge(log, place, RECORD_FLUSH, BYTES_EMPTY);
+    assert_opening_fails(log, ERR_CORRUPT, record_fault_text(RECORD_UNCHAINED));
+}
+
+static void a_mark_beyond_the_entries_is_refused(void **state)
+{
+    struct log *log = *state;
+    save(log);
+    mark(log, 1);
+    mark_as_released(log, 2);
+    kill_log(log);
+    assert_opening_fails(log, ERR_CORRUPT, "beyond the end of the log");
+}
+
+static void a_damaged_seal_file_needs_the_seal_record(void **state)
+{
+    struct log *log = *state;
+    uint64_t end = here(log);
+    seal(log);
+    flip(log, "wal/seal", 0);
+    assert_true(is_accepted(log));
+    zero(log, FIRST, end, SEGMENT_SIZE_MIN);
+    assert_opening_fails(log, ERR_CORRUPT, "not the shutdown marker of this log");
+}
+
+static void a_wiped_log_is_not_taken_for_a_new_one(void **state)
+{
+    struct log *log = *state;
+    kill_log(log);
+    zero(log, FIRST, 0, SEGMENT_SIZE_MIN);
+    assert_opening_fails(log, ERR_CORRUPT, FIRST "\" is damaged at offset 0");
+    assert_ok(disk_rename(sim_disk_door(log->sim), FIRST, SECOND, NULL));
+    assert_opening_fails(log, ERR_CORRUPT, SECOND "\" is damaged at offset 0");
+}
+
+static void a_seal_without_segments_is_refused(void **state)
+{
+    struct log *log = *state;
+    seal(log);
+    sim_disk_unlink(log->sim, FIRST);
+    assert_opening_fails(log, ERR_CORRUPT, "its log segments are missing");
+}
+
+/* Lets each disk call of an opening fail in turn. The next opening must find everything. */
+static void sweep_opening(const struct log *log)
+{
+    enum err_code code = ERR_IO;
+    for (uint64_t call = 1; code; call++) {
+        struct log copy = *log;
+        struct wal_recovery recovery;
+        copy.sim = sim_disk_clone(log->sim, call);
+        struct wal_options options = fixture_options(sim_disk_door(copy.sim));
+        uint64_t failing = sim_disk_calls(copy.sim) + call;
+        sim_disk_fail(copy.sim, failing, ERR_IO, false);
+        code = wal_open(&options, &copy.wal, &recovery, &copy.err);
+        assert_int_equal(code, sim_disk_calls(copy.sim) >= failing ? ERR_IO : ERR_OK);
+        if (code)
+            assert_good(wal_open(&options, &copy.wal, &recovery, &copy.err), copy.err);
+        assert_non_null(strstr(recovery.skipped_text, "the first of 2 places"));
+        wal_recovery_release(&recovery);
+        wal_abandon(copy.wal);
+        sim_disk_kill(copy.sim);
+        assert_true(is_accepted(&copy));
+        sim_disk_free(copy.sim);
+    }
+}
+
+static void a_disk_error_while_skipping_loses_nothing(void **state)
+{
+    struct log *log = *state;
+    struct disk *disk = sim_disk_door(log->sim);
+    struct disk_file *leftover;
+    for (int i = 0; i < 2; i++) {
+        uint64_t entry = here(log) + RECORD_HEADER_SIZE;
+        save(log);
+        flip(log, FIRST, entry);
+    }
+    mark(log, 2);
+    save(log);
+    kill_log(log);
+    assert_ok(disk_open(disk, "wal/seal.tmp", DISK_CREATE, 0, &leftover, NULL, NULL));
+    disk_close(disk, leftover);
+    sweep_opening(log);
+    reopen(log);
+    seal(log);
+    sweep_opening(log);
+}
+
+static void a_refused_mark_or_note_leaves_the_last_one(void **state)
+{
+    struct log *log = *state;
+    static const uint8_t large[SEGMENT_SIZE_MIN / 8];
+    struct snapshot_mark too_big = {1, 1, blob_copy(bytes_of(large, sizeof large))};
+    assert_err(wal_mark(log->wal, &too_big, NULL), TOO_BIG);
+    blob_unref(too_big.configuration);
+    sim_disk_limit(log->sim, 1);
+    while (here(log) + WAL_NOTE_SIZE_MAX < SEGMENT_SIZE_MIN)
+        append(log, 1000);
+    assert_err(wal_note(log->wal, bytes_of(large, WAL_NOTE_SIZE_MAX), false, NULL), NO_SPACE);
+    sim_disk_limit(log->sim, 0);
+    seal(log);
+    reopen(log);
+    assert_bytes_equal(wal_get_note(log->wal), bytes_of_text(NOTE));
+    assert_int_equal(log->wal->mark.index, 0);
+    assert_int_equal(log->wal->last_index, log->last);
+}
+
 #define LOG_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -345,6 +500,14 @@ int main(void)
         LOG_TEST(an_accepted_log_stays_accepted),
         LOG_TEST(a_damaged_seal_record_is_continued),
         LOG_TEST(records_behind_a_seal_are_refused),
+        LOG_TEST(a_header_of_another_format_is_refused),
+        LOG_TEST(intact_records_that_do_not_fit_are_refused),
+        LOG_TEST(a_mark_beyond_the_entries_is_refused),
+        LOG_TEST(a_damaged_seal_file_needs_the_seal_record),
+        LOG_TEST(a_wiped_log_is_not_taken_for_a_new_one),
+        LOG_TEST(a_seal_without_segments_is_refused),
+        LOG_TEST(a_disk_error_while_skipping_loses_nothing),
+        LOG_TEST(a_refused_mark_or_note_leaves_the_last_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
