@@ -181,6 +181,7 @@ static void handle_link(struct handle *handle, struct node *node, struct image *
     record_init(&handle->record, node->record.records, RECORD_HANDLE);
     list_push_back(&image->shown_by, &handle->of_image);
     list_push_back(&handle->node->handles, &handle->of_node);
+    node->aliases += handle->alias != 0;
     hash_table_insert(&handles->own, &handle->own, own_hash(handle->node, handle->opener));
     count_user(handle, 1);
     inode_on_opened(handle);
@@ -226,6 +227,8 @@ void handle_free(struct handle *handle)
     count_user(handle, -1U);
     list_remove(&handle->of_image);
     list_remove(&handle->of_node);
+    handle->node->aliases -= handle->alias != 0;
+    CHECK(!handle->node->aliases || !list_is_empty(&handle->node->handles));
     inode_on_closed(handle);
     image_update_pins(handle->node);
     node_unref(&handles->fs->nodes, handle->node);

@@ -105,14 +105,6 @@ void revalidate_show_alias(struct fs_op *op, uint64_t alias, struct stat *attr)
         attr->st_ino = alias;
 }
 
-bool revalidate_has_alias(const struct node *node)
-{
-    LIST_FOR_EACH(link, &node->handles)
-        if (container_of(link, struct handle, of_node)->alias)
-            return true;
-    return false;
-}
-
 void revalidate_on_read(const struct fs_op *op, struct handle *handle)
 {
     bool is_header = op->request.offset == 0 && op->request.size == SQLITE_HEADER_SIZE &&

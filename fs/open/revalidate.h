@@ -33,8 +33,6 @@ bool revalidate_prepare(struct fs_op *op, op_step step);
 uint64_t revalidate_on_open(const struct fs_op *op);
 /* Puts alias, unless it is 0, into attr, the response to the GETATTR op. */
 void revalidate_show_alias(struct fs_op *op, uint64_t alias, struct stat *attr);
-/* Returns true if a handle at node has an alias. */
-bool revalidate_has_alias(const struct node *node);
 /* Notes the READ op through handle. */
 void revalidate_on_read(const struct fs_op *op, struct handle *handle);
 

@@ -152,6 +152,7 @@ struct node {
     struct list of_open;
     struct kernel_inode inode;
     struct list handles;            /* that the kernel opened here */
+    uint32_t aliases;               /* how many of them have one (fs/open/revalidate.h) */
     kv_time name_made;              /* a directory: when a name was made that is still pending; 0: none */
     kv_rev pinned_revision;         /* mod revision its readers show; 0: none is open. A LOOKUP
                                        that finds another one answers a fresh node */
