@@ -88,7 +88,8 @@ function ofField(status, name, text, code = null) {
     "starting"]
     .includes(name) || name.startsWith("peer "))
     return {isUrgent: false, text: sentence(`${name}: ${text}`)};
-  return ["advice", "warning", "no address", "certificate"].includes(name) ? {isUrgent: false, text: sentence(text)} : null;
+  return ["advice", "warning", "no address", "certificate"].includes(name)
+    ? {isUrgent: false, text: sentence(text)} : null;
 }
 
 /**
