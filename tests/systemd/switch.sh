@@ -7,11 +7,13 @@ done
 static_package() { (cd "$root" && echo "./concordfs-static_$1"_*.deb); }
 daemon_of() { inside cat "/var/lib/concordfs-members/$1/lock"; }
 kind_of() { if inside grep -q 'libleveldb' "/proc/$(daemon_of "$1")/maps"; then echo dynamic; else echo static; fi; }
+stopped_units() { tr -d '\r' <"${work:?}/output" | sed -n 's/.*run: systemctl start //p' | xargs; }
+stopped='concordfs@plain.service concordfs-backup@cfg.timer'
 
 switch_to() { # FILE KIND
     fails_with conflict inside dpkg -i "$1"
     must apt install -y "$1"
-    holds "the advice" "$(cat "${work:?}/output")" "Start those that its removal has stopped"
+    is "the units to start" "$(stopped_units)" "$stopped"
     holds "the advice for mounts" "$(cat "$work/output")" 'run "concordfs upgrade DIR"'
     is "the mount's unit" "$(property concordfs-mount@cfg MainPID)" "$main"
     is "the file" "$(output_of cat /mnt/cfg/port)" 8080
@@ -40,9 +42,15 @@ must systemctl start concordfs-backup@cfg
 say "an upgrade of concordfs-static"
 before=$(daemon_of plain)
 must dpkg -i "$(static_package 2.1)"
+is "the units to start" "$(stopped_units)" ""
 # The first upgrade was that of switch_to.
 holds "the mount" "$(output_of concordfs status /mnt/cfg)" 'upgrades: 2'
 [ "$(daemon_of plain)" != "$before" ] || wrong "the member without a mount was not restarted"
 
 say "and back"
 switch_to ./concordfs.deb dynamic
+
+say "to a package that was not purged, which dpkg treats as an upgrade"
+must apt install -y "$(static_package 2.1)"
+is "the units to start" "$(stopped_units)" "$stopped"
+is "the mount's program" "$(kind_of cfg)" static
