@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -133,6 +134,18 @@ enum err_code datadir_read_identity(struct datadir *dir, struct err *err)
     return code;
 }
 
+static enum err_code refuse_non_folder(const char *path, struct err *err)
+{
+    char target[PATH_MAX];
+    ssize_t size = readlink(path, target, sizeof target);
+    if (size < 0)
+        return err_set(err, ERR_INVALID, "\"%s\" is not a folder", path);
+    return err_set(err, ERR_INVALID,
+                   "\"%s\" is a link to \"%.*s\", which is not a folder: mount its disk, or "
+                   "correct the link",
+                   path, (int)size, target);
+}
+
 static enum err_code open_folder(struct datadir *dir, const char *path, struct err *err)
 {
     enum err_code code = make_folders(path, err);
@@ -141,7 +154,7 @@ static enum err_code open_folder(struct datadir *dir, const char *path, struct e
     dir->anchor = anchor_open(path);
     if (!dir->anchor)
         return errno == ENOTDIR || errno == ENOENT
-                   ? err_set(err, ERR_INVALID, "\"%s\" is not a folder", path)
+                   ? refuse_non_folder(path, err)
                    : err_set_errno(err, errno, "cannot open \"%s\"", path);
     dir->path = realpath(dir->anchor->name, NULL);
     if (!dir->path)
