@@ -181,7 +181,6 @@ static void handle_link(struct handle *handle, struct node *node, struct image *
     record_init(&handle->record, node->record.records, RECORD_HANDLE);
     list_push_back(&image->shown_by, &handle->of_image);
     list_push_back(&handle->node->handles, &handle->of_node);
-    node->aliases += handle->alias != 0;
     hash_table_insert(&handles->own, &handle->own, own_hash(handle->node, handle->opener));
     count_user(handle, 1);
     inode_on_opened(handle);
@@ -208,12 +207,21 @@ struct handle *handle_new(struct node *node, struct image *image, int flags,
     return handle;
 }
 
+void handle_set_alias(struct handle *handle, uint64_t alias)
+{
+    handle->node->aliases -= handle->alias != 0;
+    handle->node->aliases += alias != 0;
+    handle->alias = alias;
+}
+
 struct handle *handle_restore(struct node *node, struct image *image, const struct handle *stored)
 {
     struct handle *handle = mem_xalloc(sizeof(*handle));
     *handle = *stored;
+    handle->alias = 0; /* the node has not counted it yet */
     ids_restore(&image->handles->ids, handle->id, handle);
     handle_link(handle, node, image);
+    handle_set_alias(handle, stored->alias);
     handle->fills = stored->fills;
     return handle;
 }
@@ -227,7 +235,7 @@ void handle_free(struct handle *handle)
     count_user(handle, -1U);
     list_remove(&handle->of_image);
     list_remove(&handle->of_node);
-    handle->node->aliases -= handle->alias != 0;
+    handle_set_alias(handle, 0);
     CHECK(!handle->node->aliases || !list_is_empty(&handle->node->handles));
     inode_on_closed(handle);
     image_update_pins(handle->node);

@@ -199,6 +199,8 @@ struct handle *handle_new(struct node *node, struct image *image, int flags,
                           const struct caller *caller);
 /* Opens the handle that an earlier daemon had. stored has its fields, without links. */
 struct handle *handle_restore(struct node *node, struct image *image, const struct handle *stored);
+/* Sets the alias of handle (revalidate.h), and updates the count of its node. */
+void handle_set_alias(struct handle *handle, uint64_t alias);
 /* Makes handle show another image, which it takes a reference on. */
 void handle_show(struct handle *handle, struct image *image);
 void handle_free(struct handle *handle);
