@@ -315,6 +315,9 @@ static void close_hook(struct mount *mount)
     mount->hook = NULL;
     mount->is_closing_hook = true;
     hook_close(hook, on_hook_closed, mount);
+    if (mount->held_run) /* the hook is closed, so this only frees the run */
+        mount->held_run(mount->held_argument);
+    mount->held_run = NULL;
 }
 
 /* Repeats the commands that have failed, and forgets lost inner mounts. INVALID: there are none. */
