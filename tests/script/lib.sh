@@ -30,9 +30,13 @@ kill_all() {
         grep -qs concordfs "/proc/$pid/comm" && grep -qzs "$work" "/proc/$pid/cmdline" && kill -9 "$pid"
     done
 }
+# Nobody gets the exit status of a daemon, so only its log shows what a sanitizer has found at its end.
 clean_up() {
+    local reports
+    reports=$(grep -asE -D skip -A 30 '(ERROR|WARNING): [A-Za-z]*Sanitizer|runtime error' "$work"/*/log)
     kill_all
     remove_work
+    [ -z "$reports" ] || die "a daemon's log has the report of a sanitizer: $reports"
 }
 trap clean_up EXIT
 
