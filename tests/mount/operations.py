@@ -1,9 +1,18 @@
-"""usage: operations.py FOLDER
+"""usage: operations.py FOLDER alone|reader|older
 
 Runs a table of file operations, each in a fresh folder below FOLDER, and prints one line for each: its result or errno, and
 the attributes and contents of all names afterwards. Two filesystems that behave alike print the same. Needs root.
 
 A row is a user and Python statements; the last one is an expression. The names in NAMES exist if the row mentions them.
+
+The mode says what another process, the bystander, does with each regular file that exists before a row:
+
+    alone   there is no bystander
+    reader  it has opened and read the file. A second line, "after" the row, has what it reads then
+    older   it has opened and read other content, which was then rewritten with O_TRUNC
+
+With a bystander, rows without such a file are left out. Two last lines, which begin with #, count the files that it has
+held, and those in which it still found its first content after the row.
 """
 import ctypes
 import errno
@@ -16,7 +25,7 @@ import stat
 import struct
 import sys
 import zlib
-from typing import Callable, Iterator
+from typing import Callable, Iterator, TextIO
 
 OWNER, MEMBER, OTHER, GROUP = 1001, 1002, 1003, 2001
 ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
@@ -25,9 +34,84 @@ OLD = 10**9
 libc = ctypes.CDLL(None, use_errno=True)
 
 
-def put(name: str, data: bytes = b"content", mode: int = 0o664) -> None:
+def digest(data: bytes | memoryview) -> str:
+    return f"{len(data)} {zlib.crc32(data)}"
+
+
+def stand_by(requests: TextIO, responses: TextIO) -> None:
+    """Opens and reads the path in each line. After an empty line, it reads all its files again and closes them."""
+    buffer = memoryview(bytearray(10**7))
+    held: list[int] = []
+
+    def content(fd: int) -> str:
+        # One call, with room for any file of the table. A further one at the end would count as polling, and on a slow
+        # machine the descriptor could then move to the newest version (fs/open/catch_up.h).
+        return digest(buffer[:os.preadv(fd, [buffer], 0)])
+
+    for line in requests:
+        if line != "\n":
+            held.append(os.open(line[:-1], os.O_RDONLY))
+            print(content(held[-1]), file=responses, flush=True)
+        else:
+            print(*map(content, held), sep=",", file=responses, flush=True)
+            while held:
+                os.close(held.pop())
+
+
+class Bystander:
+    """One process serves all rows. It is a sibling of those that run them, because a descendant would share their locks and
+    rewrites."""
+
+    def __init__(self) -> None:
+        requests, responses = os.pipe(), os.pipe()
+        self.pid = os.fork()
+        if self.pid == 0:
+            os.close(requests[1])
+            stand_by(open(requests[0]), open(responses[1], "w"))
+            os._exit(0)
+        os.close(requests[0])
+        os.close(responses[1])
+        self.requests, self.responses = open(requests[1], "w"), open(responses[0])
+        self.held: dict[str, str] = {}
+        self.total = self.unchanged = 0
+
+    def ask(self, line: str) -> str:
+        print(line, file=self.requests, flush=True)
+        response = self.responses.readline()
+        assert response, "the bystander has failed"
+        return response[:-1]
+
+    def hold(self, name: str, data: bytes) -> None:
+        self.held[f"./{name}"] = self.ask(os.path.abspath(name))
+        assert self.held[f"./{name}"] == digest(data), f"the bystander has misread {name}"
+
+    def release(self) -> list[str]:
+        """Returns what the descriptors show now. That they can be read proves that they were open throughout the row."""
+        found = list(zip(self.held.items(), self.ask("").split(","), strict=True))
+        self.held.clear()
+        self.total += len(found)
+        self.unchanged += sum(first == last for (_, first), last in found)
+        return [f"{path} {last}" for (path, _), last in found]
+
+    def end(self) -> None:
+        """Waits for the last close, so that the caller can unmount."""
+        self.requests.close()
+        assert os.waitpid(self.pid, 0)[1] == 0, "the bystander has failed"
+
+
+def put(name: str, data: bytes = b"content", mode: int = 0o664, link: str = "") -> None:
+    # The kernel keeps one size for each inode, so the older version has another: small files shrink, and the large one grows.
+    first = b"an older version" if MODE == "older" else data
     with open(name, "wb") as file:
-        file.write(data)
+        file.write(first)
+    if link:
+        os.link(name, link)
+    if bystander:
+        for held in filter(None, (name, link)):
+            bystander.hold(held, first)
+    if first != data:
+        with open(name, "wb") as file:
+            file.write(data)
     own(name, mode)
 
 
@@ -87,7 +171,7 @@ NAMES = {
     "file": "put('file')",
     "second": "put('second', b'second')",
     "large": "put('large', bytes(range(251)) * 6000)",
-    "twin": "put('twin'); link('twin', 'twin2')",
+    "twin": "put('twin', link='twin2')",
     "empty": "folder('empty')",
     "full": "folder('full'); put('full/inner')",
     "symlink": "put('target'); symlink('target', 'symlink')",
@@ -193,13 +277,18 @@ def describe(path: str, inodes: list[int]) -> str:
     return " ".join(map(str, facts))
 
 
+def preparation(text: str) -> str:
+    return "\n".join(making for name, making in NAMES.items() if re.search(f"'{name}2?['/]", text))
+
+
 def run(user: int, text: str) -> str:
     scope = {**vars(fcntl), **globals(), **vars(os), "mmap": mmap}
-    for name, making in NAMES.items():
-        if re.search(f"'{name}2?['/]", text):
-            exec(making, scope)
+    exec(preparation(text), scope)
     for path in paths():
         os.utime(path, (OLD, OLD), follow_symlinks=False)
+    if bystander:
+        files = [path for path in paths() if stat.S_ISREG(os.lstat(path).st_mode)]
+        assert sorted(bystander.held) == files, f"the bystander holds {bystander.held}, not {files}"
 
     def act() -> object:
         os.setgroups([GROUP] if user in (OWNER, MEMBER) else [])
@@ -217,9 +306,21 @@ def main() -> None:
     top = os.path.abspath(sys.argv[1])
     os.umask(0o027)
     for number, (user, text) in enumerate(rows()):
+        if bystander and "put(" not in preparation(text):
+            continue
         folder(f"{top}/{number}", 0o777)
         os.chdir(f"{top}/{number}")
         print(f"{user} {text}\t{run(user, text)}", flush=True)
+        seen = bystander.release() if bystander else []
+        # Only a mount keeps an older version, so in that mode every such line would differ. The test checks the counts instead.
+        if MODE == "reader":
+            print(f"after {user} {text}", *seen, sep="\t", flush=True)
+    if bystander:
+        bystander.end()
+        print(f"# held {bystander.total} files")
+        print(f"# kept {bystander.unchanged} contents")
 
 
+MODE = sys.argv[2]
+bystander = Bystander() if {"alone": False, "reader": True, "older": True}[MODE] else None
 main()
