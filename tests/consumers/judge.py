@@ -19,12 +19,17 @@ class Excuse:
     changes: tuple[str, ...] | None  # None: all
     signs: tuple[Sign, ...]
     allows_mixture: bool = False
+    needs_whole_pages: bool = False  # only if the new version has the size of a database
     is_certain: bool = True  # it occurs in every run, so the test fails once it is obsolete
 
 
 CLUSTER_TIMES = ("writer", "member", "plain-client")
+MOUNTS = (*CLUSTER_TIMES, "client")
 TIMES = (Sign.LOADED, Sign.BUILT)
+DESCRIPTORS = (Sign.DESCRIPTOR, Sign.BLOCKING)
 ROLLOUTS = ("rollout waits", "rollout fails", "rollout is corrected", "rollout restarts")
+IN_PLACE = ("edit", "publish", "publish during a reload", "preserve", "preserve equal", "undo", "restore", *ROLLOUTS)
+DATABASE_PAGE_SIZE = 512
 
 # concordfs(7) lists the same cases under "Changes that a program can miss".
 EXCEPTIONS = (
@@ -33,7 +38,12 @@ EXCEPTIONS = (
     Excuse("equal times after --preserve", CLUSTER_TIMES, ("preserve equal",), (*TIMES, Sign.STAMP)),
     Excuse("old times after a rollout", ("plain-client",), ROLLOUTS, TIMES),
     Excuse("old files beside new ones", ("sync",), None, (Sign.ORDER,), is_certain=False),
-    Excuse("callers that /proc hides", ("hidden-client",), None, (Sign.DESCRIPTOR,), allows_mixture=True),
+    Excuse("callers that /proc hides", ("hidden-client",), None, DESCRIPTORS, allows_mixture=True),
+    # Such a file may be a database, and SQLite would lose its lock if the inode number changed.
+    Excuse(
+        "whole pages without O_NONBLOCK", MOUNTS, IN_PLACE, (Sign.BLOCKING,),
+        allows_mixture=True, needs_whole_pages=True,
+    ),
 )
 
 
@@ -54,14 +64,19 @@ class Difference:
     sign: Sign
     is_mixture: bool
     text: str
+    name: str
+    size: int  # of the version that the consumer should have served
 
     def excuse(self) -> Excuse | None:
+        # An empty file keeps its inode number too, but nothing is read from it.
+        has_whole_pages = self.size > 0 and self.size % DATABASE_PAGE_SIZE == 0
         for excuse in EXCEPTIONS:
             if (
                 self.host in excuse.hosts
                 and (excuse.changes is None or self.change in excuse.changes)
                 and self.sign in excuse.signs
                 and (excuse.allows_mixture or not self.is_mixture)
+                and (has_whole_pages or not excuse.needs_whole_pages)
             ):
                 return excuse
         return None
@@ -93,8 +108,9 @@ class Judge:
                     continue
                 way = f" after `{step.ways[name]}`" if step.ways else ""
                 got = "an old version" if is_whole else describe(content)
-                text = f"{kind.__name__}: {name} ({len(step.files[name])} bytes){way}: {got}"
-                yield Difference(host, step.change, kind.sign, not is_whole, text)
+                size = len(step.files[name])
+                text = f"{kind.__name__}: {name} ({size} bytes){way}: {got}"
+                yield Difference(host, step.change, kind.sign, not is_whole, text, name, size)
 
     def compare_reads(
         self, host: str, change: str, states: Sequence[Files], reads: Sequence[tuple[str, bytes]]
@@ -105,7 +121,7 @@ class Judge:
             if rest is None:
                 is_whole = content in self.versions[name]
                 got = "an old version, after a newer one of some file" if is_whole else describe(content)
-                yield Difference(host, change, Sign.ORDER, not is_whole, f"Scanner: {name}: {got}")
+                yield Difference(host, change, Sign.ORDER, not is_whole, f"Scanner: {name}: {got}", name, len(content))
             states = rest or states
 
     def count(self, step: Step) -> None:

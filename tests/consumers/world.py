@@ -4,6 +4,7 @@ import stat
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from .content import Files, read_files
@@ -151,7 +152,9 @@ class World:
         for contents in served.values():
             for name in self.recreated:
                 contents.pop(name, None)
-        self.judge.record([x for x in self.judge.compare(host.name, step, served) if x.is_mixture])
+        mixtures = [x for x in self.judge.compare(host.name, step, served) if x.is_mixture]
+        # The host shows another state than that of step, so its own sizes decide on an exception.
+        self.judge.record([replace(x, size=(host.folder / x.name).stat().st_size) for x in mixtures])
         self.end_hooks([host])
         return None
 
