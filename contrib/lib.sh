@@ -58,6 +58,7 @@ find_new_services() {
     case "$missing " in *" nginx "*) is_installed nginx-common || services=nginx ;; esac
     case "$missing " in *" bind9 "*) services="$services named" ;; esac
     case "$missing " in *" haproxy "*) services="$services haproxy" ;; esac
+    case "$missing " in *" rsyslog "*) services="$services rsyslog" ;; esac
 }
 forbid_services() {
     [ ! -e $policy_file ] || return 0
