@@ -75,12 +75,31 @@ void crossing_stage_mode(struct image *image, uint32_t mode)
     staged_attributes_set_mode(&image->staging.live.attributes, mode);
 }
 
-bool crossing_clear_set_ids(const struct fs_op *op, struct image *image)
+static bool is_same_right(const struct set_gid_right *one, const struct set_gid_right *other)
 {
-    struct caller caller = caller_of(op);
+    return one->caller.uid == other->caller.uid && one->caller.gid == other->caller.gid &&
+           one->caller.thread == other->caller.thread && one->file_uid == other->file_uid &&
+           one->file_gid == other->file_gid;
+}
+
+static mode_t find_lost_set_ids(const struct fs_op *op, const struct image *image,
+                                struct set_gid_right *known)
+{
     struct stat attr;
     image_attr(image, &attr);
-    mode_t lost = access_lost_set_ids(&caller, &attr);
+    struct set_gid_right right = {caller_of(op), attr.st_uid, attr.st_gid};
+    if (known && is_same_right(known, &right))
+        return attr.st_mode & ~access_without_set_ids(attr.st_mode);
+    mode_t lost = access_lost_set_ids(&right.caller, &attr);
+    if (known && attr.st_mode & S_ISGID & ~lost)
+        *known = right;
+    return lost;
+}
+
+bool crossing_clear_set_ids(const struct fs_op *op, struct image *image,
+                            struct set_gid_right *known)
+{
+    mode_t lost = find_lost_set_ids(op, image, known);
     LIST_FOR_EACH(link, &image->node->open->images) {
         struct staged_attributes *staged =
             &container_of(link, struct image, of_file)->staging.live.attributes;

@@ -19,6 +19,7 @@
 #ifndef FS_CROSSING_H
 #define FS_CROSSING_H
 
+#include "fs/tree/access.h"
 #include "fs/tree/op.h"
 
 struct image;
@@ -30,6 +31,14 @@ struct crossing {
     struct buf acl;
 };
 
+/* A caller whose writes keep the set-gid bit of a file with this owner and group. Finding that out
+ * can take a read of /proc, which costs as much as a small write. */
+struct set_gid_right {
+    struct caller caller;
+    uid_t file_uid;
+    gid_t file_gid;
+};
+
 /* Calls step for op, a SETATTR, SETXATTR or REMOVEXATTR. If op will be staged, first reads the
  * stored permissions, so that an earlier change of them does not count as crossing it. */
 void crossing_prepare(struct fs_op *op, op_step step);
@@ -37,8 +46,10 @@ void crossing_prepare(struct fs_op *op, op_step step);
 /* Stages mode in image. */
 void crossing_stage_mode(struct image *image, uint32_t mode);
 /* Stages the removal of the set-ID bits in image, for the write or chown op. Returns true if that
- * changes the mode that image shows. */
-bool crossing_clear_set_ids(const struct fs_op *op, struct image *image);
+ * changes the mode that image shows. known, unless it is NULL, caches the last right that was
+ * found. */
+bool crossing_clear_set_ids(const struct fs_op *op, struct image *image,
+                            struct set_gid_right *known);
 /* Returns true if the caller of op, a truncation or FALLOCATE, may keep the set-ID bits that the
  * kernel has left. It clears only those that it knows of. */
 bool crossing_resize_keeps_set_ids(const struct fs_op *op, const struct image *image);

@@ -48,6 +48,19 @@ both 1000 'cat open/d/z'
 both 0 'echo p >p; chmod 6777 p'
 both 1000 'echo q >>p; stat -c %a p'
 both 0 'chmod 6755 p; chown 1000 p; stat -c %a p'
+# If the group cannot execute the file, only a write from outside the group clears the set-gid bit.
+# One descriptor serves a member of the group, and then another caller or another group.
+member='setpriv --reuid 1000 --regid 1000 --groups 3000'
+both 0 'echo g >g; chgrp 3000 g; chmod 2666 g'
+both 0 "$member sh -c 'exec >>g; echo 1; echo 2'; stat -c %a g"
+is "the mode after a member's writes" "$(stat -c %a "$mnt/g")" 2666
+both 0 "exec 3>>g; $member sh -c 'echo 1 >&3'; stat -c %a g; setpriv --reuid 1000 --regid 1000 --clear-groups sh -c 'echo 2 >&3'
+    exec 3>&-; stat -c %a g"
+is "the mode after another's write" "$(stat -c %a "$mnt/g")" 666
+both 0 "chmod 2666 g; mkfifo -m 666 ../turn
+    $member sh -c 'exec 3>>g; echo 1 >&3; : >../turn; cat ../turn; echo 2 >&3' &
+    cat ../turn; chgrp 4000 g; chmod 2666 g; : >../turn; wait; rm ../turn; stat -c %a g"
+is "the mode after a write to another group's file" "$(stat -c %a "$mnt/g")" 666
 both 0 'umask 077; echo m >m; mkdir n; umask 027; echo o >o; ls -ld --time-style=+ m n o | cut -c1-10'
 both 0 'printf "#!/bin/sh\necho run\n" >run; chmod 755 run; ./run; chmod 644 run; ./run'
 both 0 'test -w file && test -x open && ! test -x file && echo yes'

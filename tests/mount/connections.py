@@ -8,6 +8,7 @@ unlocking one connection would release the locks of the other.
 """
 
 import itertools
+import os
 import sqlite3
 import subprocess
 import sys
@@ -53,5 +54,27 @@ def check(idle_past: str, mode: str) -> None:
     assert write_elsewhere(name)
 
 
+def check_download(flags: int, reopens: bool) -> None:
+    """A read-only connection begins while the process reads an old version as a plain file."""
+    name = f"download-{flags}-{reopens}.db"
+    assert write_elsewhere(name)
+    downloads = [os.open(HERE / name, flags)]
+    os.read(downloads[0], 4096)
+    assert write_elsewhere(name)
+    if reopens:
+        downloads.append(os.open(HERE / name, flags))
+    with closing(connect(name, "ro")) as reader:
+        # On any filesystem, a later close would release the locks of the process.
+        for download in downloads:
+            os.close(download)
+        with closing(connect(name, "rw")) as writer:
+            writer.execute("begin immediate")
+            reader.execute("select count(*) from t").fetchall()
+            if write_elsewhere(name):
+                print(name, "was written by another host under a lock")
+
+
 for arguments in itertools.product(("empty", "unused", "used"), ("ro", "rw")):
     check(*arguments)
+for opening in itertools.product((os.O_RDONLY, os.O_RDONLY | os.O_NONBLOCK), (False, True)):
+    check_download(*opening)
