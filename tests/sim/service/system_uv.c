@@ -81,6 +81,18 @@ uint64_t uv_now(const uv_loop_t *loop)
     return (uint64_t)*system_of(loop)->now_ms;
 }
 
+void uv_update_time(uv_loop_t *loop)
+{
+    (void)loop;
+}
+
+/* The call does not say which host reads its clock. The start of a second makes it wait longest. */
+int uv_gettimeofday(uv_timeval64_t *tv)
+{
+    *tv = (uv_timeval64_t){0};
+    return 0;
+}
+
 int uv_timer_init(uv_loop_t *loop, uv_timer_t *handle)
 {
     handle->loop = loop;
