@@ -50,6 +50,11 @@ size_t budget_used(const struct budget *budget)
     return budget->used;
 }
 
+bool budget_is_short(const struct budget *budget)
+{
+    return budget && budget->used >= budget->limit / 2;
+}
+
 static bool is_full(const struct budget *budget)
 {
     return budget->used >= budget->limit;
@@ -179,7 +184,7 @@ bool budget_is_held(const struct budget_share *share, const struct blob *blob)
 bool budget_is_tight(const struct budget_share *share)
 {
     const struct budget *budget = share->budget;
-    return budget && (budget->used >= budget->limit / 2 || share->used >= budget->limit / 4);
+    return budget && (budget_is_short(budget) || share->used >= budget->limit / 4);
 }
 
 bool budget_is_full(const struct budget_share *share)

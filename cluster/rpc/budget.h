@@ -57,6 +57,8 @@ struct budget *budget_new(size_t limit, void (*wake)(void *context), void *conte
 /* All shares must have left. Accepts NULL. */
 void budget_free(struct budget *budget);
 size_t budget_used(const struct budget *budget);
+/* Returns true if all connections are under back-pressure. Accepts NULL. */
+bool budget_is_short(const struct budget *budget);
 /* Resumes and evicts connections. Returns the time of the next run, or INT64_MAX. */
 int64_t budget_run(struct budget *budget, int64_t now_ms);
 /* Evicts connections if the budget is far exceeded. Call it after each read. Accepts NULL. */

@@ -1,8 +1,9 @@
 """The clients of tests/script/outage. Those with the address FAR are cut off for a while.
 
-usage: outage.py WAIT_S PORT PORT PORT
+usage: outage.py WAIT_S PORT PORT PORT PORT
 
-The first member lacks nothing, the second runs out of descriptors, and the third out of watches.
+The first member lacks nothing, the second runs out of descriptors, the third out of watches, and
+the fourth out of memory.
 """
 import base64
 import json
@@ -13,7 +14,7 @@ import time
 
 NEAR, FAR = "127.0.0.1", "192.0.2.2"
 OUTAGE_S = 27  # a client is absent after 20 s
-WAIT_S, ROOMY, DESCRIPTORS, WATCHES = (int(argument) for argument in sys.argv[1:])
+WAIT_S, ROOMY, DESCRIPTORS, WATCHES, MEMORY = (int(argument) for argument in sys.argv[1:])
 
 
 def encode(text: str) -> str:
@@ -46,8 +47,8 @@ def watch(source: str, port: int, key: str, count: int = 1) -> Client:
     return client
 
 
-def put(port: int, key: str) -> None:
-    body = json.dumps({"key": encode(key), "value": encode("changed")})
+def put(port: int, key: str, value: str = "changed") -> None:
+    body = json.dumps({"key": encode(key), "value": encode(value)})
     Client(NEAR, port, "kv/put", body).expect('"revision"')
 
 
@@ -63,9 +64,10 @@ def main() -> None:
     set_far_address("add")
     during, afterwards = watch(FAR, ROOMY, "during"), watch(FAR, ROOMY, "afterwards")
     # These are the oldest and the most quiet, but they are present.
-    quiet = {port: watch(NEAR, port, "quiet") for port in (DESCRIPTORS, WATCHES)}
+    quiet = {port: watch(NEAR, port, "quiet") for port in (DESCRIPTORS, WATCHES, MEMORY)}
     absent = [watch(FAR, WATCHES, "k" * 16000, 100) for _ in range(11)]
     assert is_refused_large_watches(), "the watches are not used up"
+    absent += [watch(FAR, MEMORY, "routes") for _ in range(300)]
     # A few of these wait in the backlog, and are accepted when they are absent already.
     absent += [request_watches(FAR, DESCRIPTORS, "key") for _ in range(150)]
 
@@ -74,6 +76,8 @@ def main() -> None:
     put(ROOMY, "during")
     time.sleep(2)
 
+    for _ in range(25):
+        put(MEMORY, "routes", "r" * 200000)
     newcomers = [watch(NEAR, DESCRIPTORS, "quiet") for _ in range(20)]
     deadline = time.monotonic() + WAIT_S
     while is_refused_large_watches():
