@@ -105,6 +105,7 @@ struct net_calls {
     bool (*is_of_own_user)(const struct net *net, const struct net_stream *stream);    /* NULL: there are no users */
     void (*pause)(struct net *net, struct net_stream *stream, bool is_paused);  /* may be NULL */
     void (*retain)(struct net *net, struct net_stream *stream);                 /* may be NULL */
+    bool (*is_absent)(const struct net *net, const struct net_stream *stream);  /* may be NULL */
     bool (*resolves_to)(struct net *net, const char *name, const char *address);    /* NULL: there are no names */
 };
 
@@ -203,6 +204,11 @@ static inline void net_retain(struct net *net, struct net_stream *stream)
 {
     if (net->calls->retain)
         net->calls->retain(net, stream);
+}
+/* Returns true if the peer has been unreachable for a while. It costs a system call. */
+static inline bool net_is_absent(const struct net *net, const struct net_stream *stream)
+{
+    return net->calls->is_absent && net->calls->is_absent(net, stream);
 }
 /* Of the other side, for people; lives as long as the stream. */
 static inline const char *net_address(const struct net *net, const struct net_stream *stream)

@@ -76,6 +76,7 @@ const char *net_stream_address(const struct net *net, const struct net_stream *s
 bool net_stream_is_of_own_user(const struct net *net, const struct net_stream *stream);
 void net_stream_pause(struct net *net, struct net_stream *stream, bool is_paused);
 void net_stream_retain(struct net *net, struct net_stream *stream);
+bool net_stream_is_absent(const struct net *net, const struct net_stream *stream);
 /* Ends the oldest replaceable stream and closes its descriptor. Returns false if none is old enough. */
 bool net_stream_evict(struct net_uv *net);
 void net_stream_close_all(struct net_uv *net);

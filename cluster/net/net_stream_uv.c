@@ -272,8 +272,11 @@ static bool must_hold(const struct net_stream *stream)
 }
 
 /* A peer that does not read is rarely probed, so its last answer may be old, and one probe may be on its way. */
-static bool is_absent(const struct net_stream *stream)
+bool net_stream_is_absent(const struct net *net, const struct net_stream *stream)
 {
+    CHECK(stream->net == net_uv_of(net));
+    if (stream->state != STREAM_OPEN)
+        return false;
     struct tcp_info info = tcp_info_of(stream);
     return info.tcpi_probes + info.tcpi_retransmits > 1 && silent_ms(&info) >= stream->net->options.silence_ms;
 }
@@ -286,7 +289,7 @@ void net_uv_end_absent(struct net *net)
     own->absent_scan_ms = uv_now(own->loop) + ABSENT_SCAN_MS;
     LIST_FOR_EACH(link, &own->streams) {
         struct net_stream *stream = container_of(link, struct net_stream, link);
-        if (stream->state != STREAM_OPEN || !is_absent(stream))
+        if (!net_stream_is_absent(net, stream))
             continue;
         why_broken(stream, UV_ETIMEDOUT);
         stream_end(stream);

@@ -800,6 +800,13 @@ static void tls_retain(struct net *net, struct net_stream *door)
     net_retain(tls_of(net)->below, stream_of(door)->below);
 }
 
+static bool tls_is_absent(const struct net *net, const struct net_stream *door)
+{
+    const struct tls_stream *stream = stream_of(door);
+    (void)net;
+    return net_is_absent(stream->tls->below, stream->below);
+}
+
 static bool tls_is_of_own_user(const struct net *net, const struct net_stream *door)
 {
     const struct tls_stream *stream = stream_of(door);
@@ -823,6 +830,7 @@ static const struct net_calls calls = {
     .is_of_own_user = tls_is_of_own_user,
     .pause = tls_pause,
     .retain = tls_retain,
+    .is_absent = tls_is_absent,
     .resolves_to = tls_resolves_to,
 };
 

@@ -19,6 +19,7 @@ static const struct net_calls calls = {
     .is_of_own_user = net_stream_is_of_own_user,
     .pause = net_stream_pause,
     .retain = net_stream_retain,
+    .is_absent = net_stream_is_absent,
     .resolves_to = net_lookup_resolves_to,
 };
 

@@ -50,11 +50,6 @@ size_t budget_used(const struct budget *budget)
     return budget->used;
 }
 
-bool budget_is_short(const struct budget *budget)
-{
-    return budget && budget->used >= budget->limit / 2;
-}
-
 static bool is_full(const struct budget *budget)
 {
     return budget->used >= budget->limit;
@@ -184,7 +179,7 @@ bool budget_is_held(const struct budget_share *share, const struct blob *blob)
 bool budget_is_tight(const struct budget_share *share)
 {
     const struct budget *budget = share->budget;
-    return budget && (budget_is_short(budget) || share->used >= budget->limit / 4);
+    return budget && (budget->used >= budget->limit / 2 || share->used >= budget->limit / 4);
 }
 
 bool budget_is_full(const struct budget_share *share)
@@ -218,20 +213,27 @@ static int larger_first(const void *left, const void *right)
 }
 
 /* moved counts the bytes of the current period, which lasts BUDGET_PATIENCE_MS (begin_period). */
-static bool is_slow(const struct budget_share *share)
+static bool is_slow(struct budget_share *share)
 {
     return share->moved < share->used / DRAIN_PERIODS_MAX;
 }
 
-/* Closes the largest connections until less than target is used. */
-static void evict_down_to(struct budget *budget, size_t target, bool only_slow)
+static bool is_absent(struct budget_share *share)
+{
+    return share->is_absent && share->is_absent(share);
+}
+
+/* Closes the largest connections until less than target is used. is_victim, unless it is NULL,
+ * selects those that may be closed. */
+static void evict_down_to(struct budget *budget, size_t target,
+                          bool (*is_victim)(struct budget_share *share))
 {
     struct budget_share **victims = (struct budget_share **)mem_xalloc(
         (budget->share_count + 1) * sizeof(struct budget_share *));
     size_t victim_count = 0;
     LIST_FOR_EACH(link, &budget->shares) {
         struct budget_share *share = container_of(link, struct budget_share, link);
-        if (share->used >= EVICTED_SIZE_MIN && (!only_slow || is_slow(share)))
+        if (share->used >= EVICTED_SIZE_MIN && (!is_victim || is_victim(share)))
             victims[victim_count++] = share;
     }
     qsort((void *)victims, victim_count, sizeof(struct budget_share *), larger_first);
@@ -242,8 +244,11 @@ static void evict_down_to(struct budget *budget, size_t target, bool only_slow)
 
 void budget_enforce(struct budget *budget)
 {
-    if (budget && is_overrun(budget))
-        evict_down_to(budget, budget->limit, false);
+    if (!budget || !is_overrun(budget))
+        return;
+    evict_down_to(budget, budget->limit / 2, is_absent);
+    if (is_overrun(budget))
+        evict_down_to(budget, budget->limit, NULL);
 }
 
 static void begin_period(struct budget *budget, int64_t now_ms)
@@ -256,10 +261,14 @@ static void begin_period(struct budget *budget, int64_t now_ms)
 int64_t budget_run(struct budget *budget, int64_t now_ms)
 {
     budget_enforce(budget);
+    /* The search costs a system call for each connection, so it runs only between two periods. */
+    bool is_in_period = budget->review_ms != INT64_MAX && now_ms < budget->review_ms;
+    if (is_full(budget) && !is_in_period)
+        evict_down_to(budget, budget->limit / 2, is_absent);
     if (now_ms >= budget->review_ms) {
         budget->review_ms = INT64_MAX;
         if (is_full(budget))
-            evict_down_to(budget, budget->limit / 2, true);
+            evict_down_to(budget, budget->limit / 2, is_slow);
     }
     while (!is_full(budget) && !list_is_empty(&budget->waiting)) {
         struct budget_share *share =

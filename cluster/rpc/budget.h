@@ -10,6 +10,7 @@
  *                        BUDGET_PATIENCE_MS, slow connections are closed, the largest first.
  *     from 3 * limit / 2 The largest connections are closed at once.
  *
+ * Connections whose peers are absent are closed before any other, as soon as the budget is full.
  * A single response is charged at most limit / 2, so that a client can read a range of any size.
  *
  * The budget does no I/O and reads no clock. A share's callbacks run only in budget_run and
@@ -36,6 +37,8 @@ struct budget_share {
     void (*resume)(struct budget_share *share);
     /* Closes the connection. The share must leave the budget. */
     void (*evict)(struct budget_share *share);
+    /* Returns true if its peer has been unreachable for a while. May be NULL. */
+    bool (*is_absent)(struct budget_share *share);
     size_t used; /* the sum of its charges */
     /* The connection adds the payload bytes that it transfers. If they are few in comparison with
      * used, it counts as slow. */
@@ -57,8 +60,6 @@ struct budget *budget_new(size_t limit, void (*wake)(void *context), void *conte
 /* All shares must have left. Accepts NULL. */
 void budget_free(struct budget *budget);
 size_t budget_used(const struct budget *budget);
-/* Returns true if all connections are under back-pressure. Accepts NULL. */
-bool budget_is_short(const struct budget *budget);
 /* Resumes and evicts connections. Returns the time of the next run, or INT64_MAX. */
 int64_t budget_run(struct budget *budget, int64_t now_ms);
 /* Evicts connections if the budget is far exceeded. Call it after each read. Accepts NULL. */

@@ -86,10 +86,19 @@ static void on_evict(struct budget_share *share)
     rpc->evict(rpc->owner);
 }
 
-void rpc_set_budget(struct rpc *rpc, struct budget *budget, void (*evict)(void *owner))
+static bool is_absent(struct budget_share *share)
+{
+    struct rpc *rpc = container_of(share, struct rpc, share);
+    return rpc->is_absent && rpc->is_absent(rpc->owner);
+}
+
+void rpc_set_budget(struct rpc *rpc, struct budget *budget, void (*evict)(void *owner),
+                    bool (*is_owner_absent)(void *owner))
 {
     rpc->evict = evict;
-    rpc->share = (struct budget_share){.resume = on_resume, .evict = on_evict};
+    rpc->is_absent = is_owner_absent;
+    rpc->share =
+        (struct budget_share){.resume = on_resume, .evict = on_evict, .is_absent = is_absent};
     budget_join(budget, &rpc->share);
 }
 

@@ -154,9 +154,10 @@ void rpc_trust(struct rpc *rpc);
 /* The common name of its client's certificate, which was checked; copied. Before anything is
  * received. */
 void rpc_set_certificate(struct rpc *rpc, struct bytes name);
-/* Charges the connection to budget, before anything is received. evict gets the owner of
- * rpc_on_output, and must call rpc_free. */
-void rpc_set_budget(struct rpc *rpc, struct budget *budget, void (*evict)(void *owner));
+/* Charges the connection to budget, before anything is received. The callbacks are those of
+ * struct budget_share, and get the owner of rpc_on_output. evict must call rpc_free. */
+void rpc_set_budget(struct rpc *rpc, struct budget *budget, void (*evict)(void *owner),
+                    bool (*is_owner_absent)(void *owner));
 /* Returns the connection's share, to which the owner charges its own buffers. */
 struct budget_share *rpc_share(struct rpc *rpc);
 /* Returns false while the owner must stop reading. Check it after rpc_receive and rpc_take. */

@@ -116,6 +116,7 @@ struct rpc {
     struct buf certificate;
     void (*output)(void *owner);
     void (*evict)(void *owner);
+    bool (*is_absent)(void *owner);
     void *owner;
     struct budget_share share;
     size_t frames_charged; /* for control frames in nghttp2's queue */

@@ -113,6 +113,12 @@ static void on_evict(void *owner)
     end_client(client);
 }
 
+static bool is_absent(void *owner)
+{
+    const struct client *client = owner;
+    return net_is_absent(client->net, client->stream);
+}
+
 static void update_reading(struct client *client)
 {
     bool is_paused = !rpc_wants_input(client->rpc);
@@ -203,7 +209,7 @@ bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_st
     rpc_on_output(client->rpc, on_output, client);
     client->is_trusted = is_trusted;
     client->budget = is_trusted ? server->options.budgets.reserve : server->options.budgets.clients;
-    rpc_set_budget(client->rpc, client->budget, on_evict);
+    rpc_set_budget(client->rpc, client->budget, on_evict, is_absent);
     server->trusted_count += is_trusted;
     list_init(&client->flushes);
     list_init(&client->unauthenticated);

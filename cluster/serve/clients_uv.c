@@ -221,10 +221,6 @@ void clients_flush(struct clients *clients)
     port_flush(&clients->metrics);
     if (clients->hosts)
         hosts_flush(clients->hosts);
-    /* Absent clients must not cost a reachable one its connection. Their memory is freed only in
-     * the next loop iteration, so this cannot wait until the budget evicts. */
-    if (budget_is_short(clients->options.budgets.clients))
-        net_uv_end_absent(clients->main.net);
 }
 
 /* ---- closing: the ports, then the settler and the timer ---- */

@@ -67,7 +67,8 @@ def main() -> None:
     quiet = {port: watch(NEAR, port, "quiet") for port in (DESCRIPTORS, WATCHES, MEMORY)}
     absent = [watch(FAR, WATCHES, "k" * 16000, 100) for _ in range(11)]
     assert is_refused_large_watches(), "the watches are not used up"
-    absent += [watch(FAR, MEMORY, "routes") for _ in range(300)]
+    absent += [watch(FAR, MEMORY, "routes") for _ in range(600)]
+    idle = watch(FAR, MEMORY, "afterwards")  # closing it would gain nothing
     # A few of these wait in the backlog, and are accepted when they are absent already.
     absent += [request_watches(FAR, DESCRIPTORS, "key") for _ in range(150)]
 
@@ -76,7 +77,7 @@ def main() -> None:
     put(ROOMY, "during")
     time.sleep(2)
 
-    for _ in range(25):
+    for _ in range(3):
         put(MEMORY, "routes", "r" * 200000)
     newcomers = [watch(NEAR, DESCRIPTORS, "quiet") for _ in range(20)]
     deadline = time.monotonic() + WAIT_S
@@ -90,7 +91,8 @@ def main() -> None:
 
     set_far_address("add")
     put(ROOMY, "afterwards")
-    for client in during, afterwards:
+    put(MEMORY, "afterwards")
+    for client in during, afterwards, idle:
         client.expect(encode("changed"))
 
 

@@ -56,6 +56,35 @@ static void test_shared_blob_counts_once(void **state)
     budget_free(budget);
 }
 
+static bool is_absent(struct budget_share *share)
+{
+    (void)share;
+    return true;
+}
+
+/* The live connection is the largest, and as slow as the others. */
+static void test_absent_connections_go_first(void **state)
+{
+    (void)state;
+    for (size_t count = 2; count <= 6; count++) {
+        struct budget *budget = budget_new(LIMIT, on_wake, NULL);
+        struct holder live, absent[6];
+        join(budget, &live, LIMIT / 4 + 1);
+        for (size_t i = 0; i < count; i++) {
+            join(budget, &absent[i], LIMIT / 4);
+            absent[i].share.is_absent = is_absent;
+        }
+        assert_int_equal(budget_run(budget, 0), INT64_MAX);
+        assert_false(live.is_evicted);
+        for (size_t i = 0; i < count; i++) {
+            assert_int_equal(absent[i].is_evicted, count > 2);
+            budget_leave(&absent[i].share);
+        }
+        budget_leave(&live.share);
+        budget_free(budget);
+    }
+}
+
 static void test_slow_connection_makes_room(void **state)
 {
     (void)state;
@@ -89,7 +118,7 @@ static void test_calls_wait_for_the_budget(void **state)
     struct holder other;
     struct client client;
     client_open(&client, NULL);
-    rpc_set_budget(client.rpc, budget, NULL);
+    rpc_set_budget(client.rpc, budget, NULL, NULL);
     join(budget, &other, LIMIT);
     struct answer *request = client_call(&client, "/t/Echo", bytes_of(text, sizeof(text)));
     struct answer *response = client_call(&client, "/t/Large", BYTES_LITERAL("?"));
@@ -120,6 +149,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_shared_blob_counts_once),
+        cmocka_unit_test(test_absent_connections_go_first),
         cmocka_unit_test(test_slow_connection_makes_room),
         cmocka_unit_test(test_calls_wait_for_the_budget),
     };
