@@ -65,6 +65,8 @@ bool one_shot_is_over(struct one_shot *shot, const struct engine_state *state, s
     hook_status_get(hook, &status);
     if (hook && (status.is_running || status.last < state->installed.revision))
         return false;
+    if (hook_needs_standstill(hook)) /* the next start may follow at once */
+        return false;
     if (!shot->has_run_hook && hook_retry(hook, NULL) == ERR_OK) {
         shot->has_run_hook = true;
         return false;

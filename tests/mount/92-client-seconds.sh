@@ -36,9 +36,15 @@ check_seconds checked mount --check true
 check_seconds synced sync
 check_seconds synced-checked sync --check true
 
+for content in 0 1 2 3; do
+    echo $content >"$app/conf"
+    ends 0 "$program" sync --once --data "$work/once.data" --name once --join "$invitation" --on-change "$hook" "$work/once"
+done
+is "the different seconds with --once" "$(cut -d ' ' -f 2 "$work/once.seen" | uniq | wc -l)" 4
+
 say "the clock goes back by a day during each run"
 echo +0 >"$work/offset"
-MOUNT_ENV="$(faketime -m -f +0 env | grep ^LD_PRELOAD=) FAKETIME_TIMESTAMP_FILE=$work/offset FAKETIME_NO_CACHE=1"
+MOUNT_ENV="LD_PRELOAD=$(faketime -m -f +0 printenv LD_PRELOAD) FAKETIME_TIMESTAMP_FILE=$work/offset FAKETIME_NO_CACHE=1"
 MOUNT_ENV="$MOUNT_ENV DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 ASAN_OPTIONS=verify_asan_link_order=0"
 start_host stepped mount --on-change 'echo "-$(cat "$CONCORDFS_MOUNT/conf")d" >"$work/next" && mv "$work/next" "$work/offset" && '"$hook"
 for content in 4 5; do change stepped $content; done
