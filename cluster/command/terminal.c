@@ -89,6 +89,24 @@ void terminal_write(FILE *to, struct bytes text, enum terminal_kind kind)
     buf_release(&escaped);
 }
 
+void terminal_escape_ci_commands(struct bytes text, struct buf *ret)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (i && text.data[i] == '#' && text.data[i - 1] == '#')
+            buf_append(ret, BYTES_LITERAL("\\x23"));
+        else
+            buf_append_u8(ret, text.data[i]);
+    }
+}
+
+void terminal_write_for_ci(FILE *to, struct bytes lines)
+{
+    struct buf escaped = {0};
+    terminal_escape_ci_commands(lines, &escaped);
+    terminal_write(to, buf_bytes(&escaped), TERMINAL_TEXT);
+    buf_release(&escaped);
+}
+
 void terminal_print_line(FILE *to, const char *format, ...)
 {
     va_list arguments;

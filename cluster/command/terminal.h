@@ -29,6 +29,11 @@ void terminal_assume_shown(FILE *file);
 /* Appends a space and word, quoted for a shell, as printable text. */
 void terminal_shell_word(const char *word, struct buf *ret);
 void terminal_write(FILE *to, struct bytes text, enum terminal_kind kind);
+/* Appends text with "#\x23" for "##". Some CI systems obey "##[", "##vso[" or "##teamcity["
+ * anywhere in a line. Their other commands must begin a line, which TERMINAL_NAME prevents. */
+void terminal_escape_ci_commands(struct bytes text, struct buf *ret);
+/* Writes lines as TERMINAL_TEXT, and escapes such commands, also in a pipe or file. */
+void terminal_write_for_ci(FILE *to, struct bytes lines);
 /* Formats one line, writes it as TERMINAL_NAME, and adds the line end. */
 void terminal_print_line(FILE *to, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -101,7 +101,7 @@ void advice_print_for_publish(struct client *client, const struct location *loca
         rollout_advice_release(&advice);
     }
     (void)fflush(stdout);
-    terminal_write(stderr, buf_bytes(&text), TERMINAL_TEXT);
+    terminal_write_for_ci(stderr, buf_bytes(&text));
     buf_release(&folder);
     buf_release(&text);
     rollout_overview_release(&overview);

@@ -62,13 +62,16 @@ static enum err_code pause_for(struct host_wait *wait, int pause_ms)
 /* A terminal gets one line that changes. */
 static void show_progress(const struct round *round)
 {
-    struct bytes line = buf_bytes(&round->line);
+    struct buf escaped = {0};
+    terminal_escape_ci_commands(buf_bytes(&round->line), &escaped);
+    struct bytes line = buf_bytes(&escaped);
     if (round->is_logged && !progress_is_shown())
         (void)fprintf(stderr, "%.*s\n", (int)line.size, (const char *)line.data);
     if (round->notes.size)
         progress_clear();
-    terminal_write(stderr, round->notes, TERMINAL_TEXT);
+    terminal_write_for_ci(stderr, round->notes);
     progress_show(line);
+    buf_release(&escaped);
 }
 
 static void await(struct host_wait *wait, poll_function *poll_subject, void *subject)
@@ -400,7 +403,7 @@ void host_wait_print_advice(const struct host_wait *wait)
             &result->advice[i],
             result->staged[i].state == STAGED_PENDING ? ADVICE_ROUTINE : ADVICE_NOTABLE, &notes);
     if (!bytes_equal(buf_bytes(&notes), buf_bytes(&wait->notes)))
-        terminal_write(stderr, buf_bytes(&notes), TERMINAL_TEXT);
+        terminal_write_for_ci(stderr, buf_bytes(&notes));
     buf_release(&notes);
 }
 

@@ -12,8 +12,10 @@
  * can produce text without checking for --json. */
 static void print(const struct host_wait *wait, struct buf *output, enum terminal_kind kind)
 {
-    if (wait->is_json == (kind == TERMINAL_JSON))
+    if (wait->is_json && kind == TERMINAL_JSON)
         terminal_write(stdout, buf_bytes(output), kind);
+    else if (!wait->is_json && kind == TERMINAL_TEXT)
+        terminal_write_for_ci(stdout, buf_bytes(output));
     (void)fflush(stdout);
     buf_release(output);
 }

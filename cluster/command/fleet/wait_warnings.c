@@ -110,18 +110,11 @@ static size_t find_groups(struct noted *hosts, size_t count, struct group *ret)
 
 /* ---- lines ---- */
 
-/* Some CI systems obey "##[", "##vso[" or "##teamcity[" anywhere in a line. Other commands must
- * begin a line, which no host's text does. */
 static void append_untrusted(struct bytes text, struct buf *ret)
 {
     struct buf escaped = {0};
     terminal_escape(text, TERMINAL_NAME, &escaped);
-    for (size_t i = 0; i < escaped.size; i++) {
-        if (i && escaped.data[i] == '#' && escaped.data[i - 1] == '#')
-            buf_append(ret, BYTES_LITERAL("\\x23"));
-        else
-            buf_append_u8(ret, escaped.data[i]);
-    }
+    terminal_escape_ci_commands(buf_bytes(&escaped), ret);
     buf_release(&escaped);
 }
 
