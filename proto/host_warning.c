@@ -21,7 +21,8 @@ static const struct {
                               ", although a folder above is private in the cluster; give a secret "
                               "mode 600, or else give that folder mode 755"},
     [HOST_WARNING_OUTSIDE] = {"outside_paths", "added outside the PATHs, and so not installed: ",
-                              "; if the host needs it, restart the client with a further PATH"}};
+                              "; this is harmless for a file that is meant for other hosts; if "
+                              "the host needs it, restart the client with a further PATH"}};
 
 /* ---- lists ---- */
 

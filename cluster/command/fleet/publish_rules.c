@@ -9,7 +9,7 @@
 #include "proto/base/mem.h"
 #include "proto/sync_rules.h"
 
-#define NAMED_MAX 10 /* hosts in one line, and rules without effect */
+#define NAMED_MAX 10 /* hosts in one line, and warnings of one kind */
 #define FIRST_WITH_SYNC "0.5"
 #define FIRST_WITH_RULES "0.8"
 
@@ -67,18 +67,15 @@ enum err_code publish_rules_validate(const struct source_tree *source, struct er
                               "nothing was changed, because sync clients would reject these rules");
 }
 
-/* ---- rules without effect ---- */
+/* ---- warnings ---- */
 
-static bool is_written(const struct publish_plan *plan, struct bytes path)
-{
-    for (size_t i = 0; i < plan->changes.count; i++) {
-        const struct history_difference *change = &plan->changes.items[i].difference;
-        if (writes_content(change) && change->key.size >= path.size &&
-            bytes_equal(bytes_skip(change->key, change->key.size - path.size), path))
-            return true;
-    }
-    return false;
-}
+/* A file of rules that a plan writes. */
+struct written_rules {
+    const struct history_difference *change;
+    const char *path;    /* in the source */
+    struct bytes folder; /* the beginning of path */
+    struct sync_rules rules;
+};
 
 static bool matches_any(const struct source_tree *source, struct bytes folder,
                         const struct sync_rule *rule)
@@ -93,42 +90,117 @@ static bool matches_any(const struct source_tree *source, struct bytes folder,
     return false;
 }
 
-static void warn_of_unmatched(const struct source_tree *source, const struct source_entry *entry,
-                              struct bytes folder)
+static void warn_of_unmatched(const struct source_tree *source, const struct written_rules *written)
 {
-    struct sync_rules rules = {0};
-    size_t count = 0;
-    if (read_rules(source, entry, &rules, &(struct err){0}) != ERR_OK)
-        return;
-    for (size_t i = 0; i < rules.count && count < NAMED_MAX; i++) {
-        if (matches_any(source, folder, &rules.items[i]))
+    for (size_t i = 0, count = 0; i < written->rules.count && count < NAMED_MAX; i++) {
+        const struct sync_rule *rule = &written->rules.items[i];
+        if (matches_any(source, written->folder, rule))
             continue;
         terminal_print_line(stderr,
                             "concordfs publish: warning: %s, line %u matches nothing that is "
-                            "published; a pattern with / begins at the folder of the rules",
-                            entry->path, rules.items[i].line);
+                            "published, unless a renderer produces it; a pattern with / begins at "
+                            "the folder of the rules",
+                            written->path, rule->line);
         count++;
     }
-    sync_rules_release(&rules);
+}
+
+/* Rules that cannot be read count as none, which can only add a warning. */
+static struct sync_rules read_replaced_rules(const struct publish_plan *plan,
+                                             const struct history_difference *change)
+{
+    struct sync_rules rules = {0};
+    struct buf text = {0};
+    struct err ignored = {0};
+    if (change->before.exists &&
+        reader_content(plan->client, change->key, plan->revision, &text, &ignored) == ERR_OK)
+        (void)!sync_rules_parse(buf_bytes(&text), &rules, &ignored);
+    buf_release(&text);
+    return rules;
+}
+
+static bool is_seed(const struct sync_rules *rules, struct bytes folder, const char *path)
+{
+    return bytes_starts_with(bytes_of_text(path), folder) &&
+           sync_rules_match(rules, path + folder.size, false).fate == FATE_SEED;
+}
+
+static void warn_of_changed_seeds(const struct publish_plan *plan,
+                                  const struct written_rules *written)
+{
+    struct sync_rules replaced = read_replaced_rules(plan, written->change);
+    size_t count = 0;
+    for (size_t i = 0; i < plan->changes.count; i++) {
+        const struct history_difference *change = &plan->changes.items[i].difference;
+        if (change->is_directory || change == written->change ||
+            !(change->aspects & (HISTORY_TYPE | HISTORY_CONTENT | HISTORY_MODE)))
+            continue;
+        const char *path = publish_plan_source(plan, change->key)->path;
+        if (is_seed(&written->rules, written->folder, path) &&
+            !is_seed(&replaced, written->folder, path) && ++count <= NAMED_MAX)
+            terminal_print_line(stderr,
+                                "concordfs publish: warning: %s changes and becomes a seed at "
+                                "once, so hosts that have it never get this change; publish it "
+                                "without \"seed\", and add that word when all hosts have it",
+                                path);
+    }
+    if (count > NAMED_MAX)
+        terminal_print_line(stderr, "concordfs publish: warning: so do %zu more",
+                            count - NAMED_MAX);
+    sync_rules_release(&replaced);
+}
+
+static void warn_of_written_rules(const struct publish_plan *plan,
+                                  const struct history_difference *change)
+{
+    const struct source_entry *entry = publish_plan_source(plan, change->key);
+    struct written_rules written = {.change = change, .path = entry->path};
+    if (!is_rules_path(bytes_of_text(entry->path), &written.folder) ||
+        read_rules(plan->source, entry, &written.rules, &(struct err){0}) != ERR_OK)
+        return;
+    warn_of_unmatched(plan->source, &written);
+    warn_of_changed_seeds(plan, &written);
+    sync_rules_release(&written.rules);
+}
+
+/* Clients reserve all names that begin like that of the rules, but skip the swap files of editors.
+ * Such a name blocks them for as long as it is published, so unchanged ones count too. */
+static void warn_of_reserved_names(const struct source_tree *source)
+{
+    for (size_t i = 0, count = 0; i < source->count && count < NAMED_MAX; i++) {
+        const struct source_entry *entry = &source->entries[i];
+        struct bytes path = bytes_of_text(entry->path), folder;
+        if (is_rules_path(path, &folder) ||
+            !bytes_starts_with(bytes_skip(path, folder.size), BYTES_LITERAL(SYNC_RULES_NAME)) ||
+            (!S_ISDIR(entry->status.st_mode) && history_is_swap_file(path)))
+            continue;
+        terminal_print_line(stderr,
+                            "concordfs publish: warning: %s has a reserved name, so sync clients "
+                            "reject every change while it is published; remove it from SOURCE",
+                            entry->path);
+        count++;
+    }
+}
+
+static void warn_of_excluded_rules(const struct source_tree *source)
+{
+    for (size_t i = 0; i < source->count; i++)
+        if (strcmp(source->entries[i].path, SYNC_RULES_NAME) == 0)
+            return;
+    char *top_rules = mem_xformat("%s/" SYNC_RULES_NAME, source->root);
+    if (access(top_rules, F_OK) == 0)
+        terminal_print_line(stderr, "concordfs publish: warning: --exclude leaves out %s",
+                            top_rules);
+    free(top_rules);
 }
 
 void publish_rules_warn(const struct publish_plan *plan)
 {
-    const struct source_tree *source = plan->source;
-    bool has_top_rules = false;
-    for (size_t i = 0; i < source->count; i++) {
-        struct bytes path = bytes_of_text(source->entries[i].path), folder;
-        if (!is_rules_path(path, &folder))
-            continue;
-        has_top_rules |= folder.size == 0;
-        if (is_written(plan, path))
-            warn_of_unmatched(source, &source->entries[i], folder);
-    }
-    char *top_rules = mem_xformat("%s/" SYNC_RULES_NAME, source->root);
-    if (!has_top_rules && access(top_rules, F_OK) == 0)
-        terminal_print_line(stderr, "concordfs publish: warning: --exclude leaves out %s",
-                            top_rules);
-    free(top_rules);
+    for (size_t i = 0; i < plan->changes.count; i++)
+        if (writes_content(&plan->changes.items[i].difference))
+            warn_of_written_rules(plan, &plan->changes.items[i].difference);
+    warn_of_reserved_names(plan->source);
+    warn_of_excluded_rules(plan->source);
 }
 
 /* ---- the hosts ---- */

@@ -14,8 +14,9 @@
 /* Errors: INVALID if rules have mistakes, or are no regular file; those of source_tree.h. */
 enum err_code publish_rules_validate(const struct source_tree *source, struct err *err) MUST_USE;
 
-/* Warns of rules that are excluded, and of lines that match nothing in rules that plan writes.
- * Neither is an error: a line may be for a renderer's output, or release a seed. */
+/* Warns of rules that are excluded, and of names that clients reject. For rules that plan writes,
+ * it warns of lines that match nothing, and of changed files that become seeds. None is an error: a
+ * line may be for a renderer's output or release a seed, and a folder may have no sync client. */
 void publish_rules_warn(const struct publish_plan *plan);
 
 /* Looks at the rules that plan adds, or whose content it changes. Errors:
