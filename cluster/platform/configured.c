@@ -222,6 +222,7 @@ static void read_fstab(struct configured *configured, const char *path)
         member->mountpoint = mem_xstrdup(member->name);
         member->data = default_folder(&line, member->mountpoint);
         line.mnt_opts[strcspn(line.mnt_opts, "\r")] = 0;
+        member->options = mem_xstrdup(line.mnt_opts);
         take_mount_options(member, line.mnt_opts);
         member->flags = flags_of(&line);
     }
@@ -258,6 +259,7 @@ void configured_release(struct configured *configured)
         free(configured->members[i].data);
         free(configured->members[i].mountpoint);
         free(configured->members[i].flags);
+        free(configured->members[i].options);
     }
     free(configured->members);
     *configured = (struct configured){0};

@@ -19,6 +19,7 @@ struct configured_member {
     char *data;       /* data folder */
     char *mountpoint; /* NULL: none */
     char *flags;      /* those of ro, noexec and sync that its line of fstab has; NULL: none */
+    char *options;    /* all options of that line; NULL: it has a conf file */
     bool has_peers;   /* its options have --cluster or --join */
     bool is_sync;     /* mountpoint is the DIRECTORY of a sync client */
 };

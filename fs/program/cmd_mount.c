@@ -182,11 +182,27 @@ static int start_planned(struct mount_arguments *arguments, const struct plan *p
                               buf_bytes(&plan->joined));
 }
 
+/* mount(8) hides the order of these options, so the result may not be the intended one. */
+static void warn_of_dev_suid(const struct mount_options *options)
+{
+    if (!options->allow_dev_suid)
+        return;
+    if (!mount_options_allow_dev_suid(options))
+        fputs("concordfs mount: warning: nosuid or nodev overrides dev_suid; to allow device files "
+              "and set-ID bits, remove both\n",
+              stderr);
+    else if (mount_options_names(options, "nosuid") || mount_options_names(options, "nodev"))
+        fputs("concordfs mount: warning: dev_suid overrides nosuid and nodev; to forbid device "
+              "files and set-ID bits, remove it\n",
+              stderr);
+}
+
 static int start_first(struct mount_arguments *arguments)
 {
     struct plan plan = {0};
     struct err err = {0};
     int status = CMD_OK;
+    warn_of_dev_suid(&arguments->options);
     arguments->foreground |= init_process_fork("mount");
     enum err_code code = make_plan(arguments, &plan, &err);
     if (code)

@@ -300,10 +300,15 @@ static int take_sync_operands(struct mount_arguments *arguments, const struct co
 }
 
 /* util-linux's mount always passes ro or rw. busybox's passes none of the general flags. */
+static bool has_general_flags(const struct mount_options *options)
+{
+    return mount_options_names(options, "ro") || mount_options_names(options, "rw");
+}
+
 static enum err_code take_omitted_flags(struct mount_options *options, const char *directory,
                                         struct err *err)
 {
-    if (mount_options_names(options, "ro") || mount_options_names(options, "rw"))
+    if (has_general_flags(options))
         return ERR_OK;
     struct configured configured;
     enum err_code code = ERR_OK;
@@ -315,6 +320,49 @@ static enum err_code take_omitted_flags(struct mount_options *options, const cha
     }
     configured_release(&configured);
     return code;
+}
+
+/* Without a line of fstab for directory, ret has no options. */
+static void read_fstab_line(const char *directory, struct mount_options *ret)
+{
+    struct configured configured;
+    mount_options_init(ret, 0, 0, false);
+    ret->is_sloppy = true;
+    configured_read(&configured);
+    for (size_t i = 0; i < configured.count; i++) {
+        const struct configured_member *member = &configured.members[i];
+        if (member->options && strcmp(member->mountpoint, directory) == 0)
+            (void)!mount_options_parse(ret, member->options, &(struct err){0});
+    }
+    configured_release(&configured);
+}
+
+/* Returns true if the restriction name was written after dev_suid. util-linux's mount moves it to
+ * the front, so only the line of fstab shows the order. If that line neither has nor implies it, it
+ * is taken for an argument of mount(8), and those come last. */
+static bool follows_dev_suid(const struct mount_options *passed, const struct mount_options *line,
+                             const char *name, bool is_last_in_line)
+{
+    bool follows_in_line = line->allow_dev_suid && is_last_in_line;
+    bool is_of_line = mount_options_names(line, name) || mount_options_names(line, "user") ||
+                      mount_options_names(line, "users") || mount_options_names(line, "group") ||
+                      (mount_options_names(line, "owner") && !line->owner);
+    if (!has_general_flags(passed))
+        return follows_in_line;
+    return mount_options_names(passed, name) && (follows_in_line || !is_of_line);
+}
+
+/* Also appends to the text, which the daemon parses for a remount. */
+static void restore_restrictions(struct helper *helper, const char *directory)
+{
+    struct mount_options *options = &helper->arguments.options, line;
+    read_fstab_line(directory, &line);
+    options->no_suid |= follows_dev_suid(options, &line, "nosuid", line.no_suid);
+    options->no_dev |= follows_dev_suid(options, &line, "nodev", line.no_dev);
+    helper->text = mount_options_keep(options, mem_xformat("%s%s%s", helper->text,
+                                                           options->no_suid ? ",nosuid" : "",
+                                                           options->no_dev ? ",nodev" : ""));
+    mount_options_release(&line);
 }
 
 static int take_helper_operands(void *state, const struct command_line *line)
@@ -330,6 +378,8 @@ static int take_helper_operands(void *state, const struct command_line *line)
                 helper->is_fake ? "would mount" : "mounting", line->words[1], helper->text);
     if (helper->is_fake)
         return CMD_OK;
+    if (helper->arguments.options.allow_dev_suid)
+        restore_restrictions(helper, line->words[1]);
     if (mount_options_names(&helper->arguments.options, "remount")) {
         helper->arguments.remount = helper->text;
         helper->arguments.directory = line->words[1];

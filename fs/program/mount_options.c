@@ -271,6 +271,10 @@ static enum err_code take_option(struct mount_options *options, const struct opt
     options->has_reads |= strcmp(option->name, "reads") == 0;
     options->has_fmask |= strcmp(option->name, "fmask") == 0;
     options->has_ids |= strcmp(option->name, "uid") == 0 || strcmp(option->name, "gid") == 0;
+    options->no_suid |= strcmp(option->name, "nosuid") == 0;
+    options->no_dev |= strcmp(option->name, "nodev") == 0;
+    if (strcmp(option->name, "dev_suid") == 0)
+        options->no_suid = options->no_dev = false;
     if (!value && strcmp(option->name, "owner") == 0 && !options->is_of_sync_client)
         return ERR_OK;                          /* without a value, it is fstab's own word */
     if (take_value(option, value, (char *)options + option->offset)) {
@@ -492,15 +496,12 @@ static bool is_compared(const struct option *option, const struct mount_options 
 
 const char *mount_options_find_change(const struct mount_options *remount, const struct mount_options *running)
 {
-    static const char *const restrictions[] = {"nosuid", "nodev"};
     for (size_t i = 0; i < ARRAY_COUNT(options_table); i++) {
         const struct option *option = &options_table[i];
         if (remount->is_named[i] && is_compared(option, remount) && !is_same(option, remount, running) &&
             !is_same(option, remount, running->as_given))
             return option->name;
     }
-    for (size_t i = 0; running->allow_dev_suid && i < ARRAY_COUNT(restrictions); i++)
-        if (mount_options_names(remount, restrictions[i]) && !mount_options_names(running, restrictions[i]))
-            return "dev_suid";
-    return NULL;
+    bool restricts = mount_options_allow_dev_suid(running) && (remount->no_suid || remount->no_dev);
+    return restricts ? "dev_suid" : NULL;
 }

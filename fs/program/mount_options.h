@@ -16,6 +16,7 @@ enum mount_option_keeping { NOT_KEPT, KEPT_IN_VIEW, KEPT_IN_COMMANDS };
 struct mount_options {
     struct fs_options fs;
     bool allow_other, allow_dev_suid, no_exec, is_sync, debug;
+    bool no_suid, no_dev; /* they were given, and no dev_suid has followed */
     struct selinux_labels labels;
     enum mount_restart restart;
     enum mount_times times;
@@ -82,6 +83,10 @@ const char *mount_options_find_change(const struct mount_options *remount,
 static inline bool mount_options_has_commands(const struct mount_options *options)
 {
     return options->render || options->check || options->on_change || options->probe;
+}
+static inline bool mount_options_allow_dev_suid(const struct mount_options *options)
+{
+    return options->allow_dev_suid && !options->no_suid && !options->no_dev;
 }
 /* Replays for watchers must pass the kernel; the filesystem refuses all other changes. */
 static inline bool mount_options_is_kernel_read_only(const struct mount_options *options)

@@ -141,4 +141,30 @@ is_read_only
 is "the flags" "$(flags "$mnt")" "noexec nosuid"
 "$program" umount "$mnt"
 umount /etc
+
+say "of dev_suid and a restriction, the later one holds, although mount(8) reorders them"
+restrictions() { findmnt -n -o OPTIONS "$mnt" | tr , '\n' | grep -x 'nosuid\|nodev' | xargs; }
+gives() { # the options in fstab, the restrictions that result, and a command
+    line "$mnt" "data=$data,$1"
+    cp "$LIBMOUNT_FSTAB" "$work/etc/fstab"
+    mount -t overlay -o "lowerdir=$work/etc:/etc" overlay /etc
+    wanted=$2
+    shift 2
+    ends 0 "$@" "$mnt"
+    holds "the warning" "$(cat "$work/err")" "overrides"
+    ends 0 mount -o remount "$mnt"
+    is "the restrictions after $* with $(cat /etc/fstab)" "$(restrictions)" "$wanted"
+    "$program" umount "$mnt"
+    umount /etc
+}
+gives dev_suid "nosuid nodev" mount -o nosuid
+gives dev_suid,nodev,defaults "nosuid nodev" mount
+gives nosuid,nodev,dev_suid "" mount
+gives user,dev_suid "" mount
+gives dev_suid,nosuid "nosuid nodev" "$work/sbin/mount.concordfs" -o "data=$data,dev_suid" concordfs:/
+: >"$LIBMOUNT_FSTAB"
+ends 0 "$program" mount --data "$data" -o nosuid,dev_suid "$mnt"
+fails_with 'cannot change the option "dev_suid"' mount -o remount,nosuid "$mnt"
+is "the restrictions" "$(restrictions)" ""
+"$program" umount "$mnt"
 finish
