@@ -324,7 +324,7 @@ enum err_code import_run(const struct import_options *options, struct import_sum
                          struct err *err)
 {
     struct import import = {.options = options, .summary = ret};
-    struct restoring_source rows = {fill, &import};
+    struct restoring_source rows = {fill, &import, RESTORE_REVISION_GAP};
     struct err why;
     enum err_code code = restoring_run_from(&rows, options->data, options->name, err);
     for (int attempt = 1; code == ERR_COMPACTED && attempt < ATTEMPTS; attempt++) {

@@ -22,7 +22,7 @@ static enum err_code fill(struct opening *opening, const struct restoring_source
     if (!code)
         code = source->fill(source->context, backend, err);
     if (!code)
-        code = opening_restore(opening, home, backend, err);
+        code = opening_restore(opening, home, backend, source->gap, err);
     else
         backend_close(backend);
     home_leveldb_free(home);
@@ -97,10 +97,10 @@ static enum err_code read_backup(void *context, struct backend *backend, struct 
     return archive_read(backup->file, backend, backup->summary, err);
 }
 
-enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
+enum err_code restoring_run(FILE *file, const char *data_path, const char *name, kv_rev gap,
                             struct archive_summary *ret, struct err *err)
 {
-    struct restoring_source source = {read_backup, &(struct backup){file, ret}};
+    struct restoring_source source = {read_backup, &(struct backup){file, ret}, gap};
     return restoring_run_from(&source, data_path, name, err);
 }
 

@@ -323,14 +323,15 @@ static enum err_code first_start(struct opening *opening, struct home *home, str
     return code == ERR_OK ? datadir_set_identity(opening->options.folder, &identity, err) : code;
 }
 
-enum err_code opening_restore(struct opening *opening, struct home *home, struct backend *backend, struct err *err)
+enum err_code opening_restore(struct opening *opening, struct home *home, struct backend *backend,
+                              kv_rev gap, struct err *err)
 {
     CHECK(opening->start.kind == START_ALONE);
     *identity_of(opening) = opening_draw_identity(opening);
     struct identity identity = *identity_of(opening);
     struct store_options options = opening_store_options(opening, identity_of(opening));
     options.backend = backend;
-    enum err_code code = restore_finish(&options, err);
+    enum err_code code = restore_finish(&options, gap, err);
     backend_close(backend);
     if (code == ERR_OK)
         code = opening_first_alone(opening, home, err);

@@ -71,10 +71,11 @@ int64_t opening_next_wake_ns(const struct opening *opening);
  */
 enum err_code opening_finish(struct opening *opening, const struct node_options *with,
                              struct node **ret, struct err *err) MUST_USE;
-/* Makes the folder that of a new cluster's only member, in place of opening_finish. backend, which is taken, is the current
- * one of home and has the rows of a backup. Errors: CORRUPT, IO, NO_SPACE. */
+/* Makes the folder that of a new cluster's only member, in place of opening_finish. backend, which
+ * is taken, is the current one of home and has the rows of a backup. gap: as for restore_finish.
+ * Errors: CORRUPT, IO, NO_SPACE. */
 enum err_code opening_restore(struct opening *opening, struct home *home, struct backend *backend,
-                              struct err *err) MUST_USE;
+                              kv_rev gap, struct err *err) MUST_USE;
 /* What the member does for itself from now on. */
 void opening_begin_arrival(struct opening *opening, struct node *node, struct arrival *arrival);
 /* The node is closed, and was one of a cluster that never formed and that others had met before: the folder is

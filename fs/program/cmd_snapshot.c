@@ -1,6 +1,7 @@
 /* concordfs snapshot: saves, checks, mounts and restores backups. */
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 
 #include "cluster/command/backup_save.h"
 #include "cluster/command/pack.h"
@@ -14,13 +15,16 @@
 #include "proto/base/readable.h"
 
 #define KEEP_MAX 1000000
+/* Hosts count each RESTORE_REVISION_GAP as a restore (cluster/fleet/cluster_choice.h). So a gap is
+ * a multiple of it, and each costs a new host one more round of its addresses. */
+#define GAP_MAX (10LL * RESTORE_REVISION_GAP)
 
 static const char help[] =
     "usage: concordfs snapshot save [OPTION..] FILE\n"
     "       concordfs snapshot save --keep N [OPTION..] FOLDER\n"
     "       concordfs snapshot status [--json] FILE\n"
     "       concordfs snapshot mount [-f] [--salvage] [-o OPTION,...] FILE DIR\n"
-    "       concordfs snapshot restore --data DIR [--name NAME] FILE\n"
+    "       concordfs snapshot restore --data DIR [--name NAME] [--bump-revision N] FILE\n"
     "\n"
     "save writes a backup of a running member: all files and keys with their history, settings "
     "and\n"
@@ -28,6 +32,10 @@ static const char help[] =
     "a\n"
     "new cluster of one member from it, in a new data folder. FILE \"-\" is standard output or "
     "input.\n"
+    "\n"
+    "A restore skips a billion revisions, so that etcd clients read their keys again. If the\n"
+    "cluster was restored or recovered since the backup, they have seen those numbers. Then give\n"
+    "--bump-revision 2000000000, and a billion more for each further attempt.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs snapshot save /backup/cfg\n"
@@ -41,13 +49,27 @@ struct choices {
     struct flags flags;
     struct backup_mount_arguments mount;
     const char *name;
-    long long keep;
+    long long keep, gap; /* 0: not given */
     bool omits_history, is_json;
 };
 
 enum { SAVE, STATUS, RESTORE, MOUNT };
 static const char *const actions[] = {
     [SAVE] = "save", [STATUS] = "status", [RESTORE] = "restore", [MOUNT] = "mount"};
+
+static int take_gap(const struct option_use *use)
+{
+    long long *gap = use->field, next = RESTORE_REVISION_GAP;
+    bool is_number = cmd_parse_number(use->value, 1, LLONG_MAX, gap) == ERR_OK;
+    while (is_number && next < *gap && next < GAP_MAX)
+        next += RESTORE_REVISION_GAP;
+    if (is_number && next == *gap)
+        return CMD_OK;
+    return cmd_usage(use->command, "%s is not 1 to %lld whole billions: \"%s\"; the %s is %lld",
+                     use->name, GAP_MAX / RESTORE_REVISION_GAP, use->value,
+                     is_number && *gap > GAP_MAX ? "largest valid value" : "next valid value",
+                     next);
+}
 
 static const struct option_row options[] = {
     {"no-history", 0, NULL, "save only the newest version of each key",
@@ -66,6 +88,9 @@ static const struct option_row options[] = {
      .is_letter_new = true},
     {"name", 0, "NAME", "the name of the restored member (default: the host name)",
      OPTION_TEXT(struct choices, name), .actions = "restore", .has_own_refusal = true},
+    {"bump-revision", 0, "N",
+     "restore: skip N revisions, 1 to 10 whole billions (default: 1000000000)",
+     OPTION_CALL(struct choices, gap, take_gap), .actions = "restore", .since = 9},
     FLAGS(struct choices, flags),
     {0},
 };
@@ -88,11 +113,31 @@ static void print_summary(const struct archive_summary *summary, bool is_json)
                summary->state.revision, summary->state.floor, when.text, summary->size, digest);
 }
 
+/* The note goes to standard error, because scripts read the other lines. */
+static void print_restored(kv_rev source, kv_rev gap, const char *data)
+{
+    struct buf word = {0};
+    terminal_shell_word(data, &word);
+    printf("restored revision %" PRId64 " as revision %" PRId64 " of a new cluster\n", source,
+           source + gap);
+    printf("mount it with: concordfs mount --data%.*s DIR\n", (int)word.size,
+           (const char *)word.data);
+    buf_release(&word);
+    fflush(stdout);
+    if (gap == RESTORE_REVISION_GAP)
+        fprintf(
+            stderr,
+            "note: if this is not the first restore or recovery since the backup, restore again "
+            "with --bump-revision %" PRId64 " or more, or etcd clients keep old data\n",
+            2 * gap);
+}
+
 /* Checks the backup at path, and restores it unless data is NULL. */
 static int read_backup(const char *path, const char *data, const struct choices *choices)
 {
     struct archive_summary summary;
     struct err err = {0};
+    kv_rev gap = choices->gap ? choices->gap : RESTORE_REVISION_GAP;
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     if (!file) {
         err_set(&err, ERR_IO, "%s: \"%s\"", strerror(errno), path);
@@ -101,7 +146,7 @@ static int read_backup(const char *path, const char *data, const struct choices 
         return cmd_fail_reading("snapshot", ERR_IO, &err);
     }
     file = progress_wrap_input(file, data ? "restoring the backup" : "checking the backup");
-    enum err_code code = data ? restoring_run(file, data, choices->name, &summary, &err)
+    enum err_code code = data ? restoring_run(file, data, choices->name, gap, &summary, &err)
                               : archive_read(file, NULL, &summary, &err);
     fclose(file);
     if (code == ERR_CORRUPT)
@@ -109,17 +154,10 @@ static int read_backup(const char *path, const char *data, const struct choices 
     if (code)
         return cmd_fail_reading(
             "snapshot", err_wrap(&err, code, "%s \"%s\"", data ? "restore" : "check", path), &err);
-    if (data) {
-        printf("restored revision %" PRId64 " as revision %" PRId64 " of a new cluster\n",
-               summary.state.revision, summary.state.revision + RESTORE_REVISION_GAP);
-        struct buf word = {0};
-        terminal_shell_word(data, &word);
-        printf("mount it with: concordfs mount --data%.*s DIR\n", (int)word.size,
-               (const char *)word.data);
-        buf_release(&word);
-    } else {
+    if (data)
+        print_restored(summary.state.revision, gap, data);
+    else
         print_summary(&summary, choices->is_json);
-    }
     return CMD_OK;
 }
 

@@ -53,12 +53,12 @@ bool restore_keeps_row(struct bytes key)
 
 /* Gives the store its new identity. It skips revisions, and the revisions of users too, so that
  * neither a revision nor a token of the old cluster is mistaken for one of the new. */
-static enum err_code rewrite(struct store *store, const struct store_options *options,
+static enum err_code rewrite(struct store *store, const struct store_options *options, kv_rev gap,
                              struct err *err)
 {
-    history_skip(store, MUTANT(RECOVERY_WITHOUT_GAP) ? 1 : RESTORE_REVISION_GAP);
+    history_skip(store, MUTANT(RECOVERY_WITHOUT_GAP) ? 1 : gap);
     if (auth_current(store->auth)->users.count)
-        auth_skip(store->auth, store->batch, RESTORE_REVISION_GAP);
+        auth_skip(store->auth, store->batch, (uint64_t)gap);
     store_identity_put(store, options);
     store_state_put(store);
     enum err_code code = clients_compact(store, store->state.revision, err);
@@ -73,15 +73,15 @@ enum err_code restore_succeed(struct store *store, const struct store_options *o
 {
     batch_clear(store->batch);
     put_le64(batch_put_place(store->batch, BYTES_LITERAL(META_ORIGIN), 8), store->origin);
-    return rewrite(store, options, err);
+    return rewrite(store, options, RESTORE_REVISION_GAP, err);
 }
 
-enum err_code restore_finish(const struct store_options *options, struct err *err)
+enum err_code restore_finish(const struct store_options *options, kv_rev gap, struct err *err)
 {
     struct store *store = store_new(options->backend);
     enum err_code code = store_load(store, err);
     if (!code)
-        code = rewrite(store, options, err);
+        code = rewrite(store, options, gap, err);
     store->backend = NULL; /* borrowed */
     store_close(store);
     return code;

@@ -24,11 +24,13 @@ enum err_code restore_describe(const struct view *view, struct restore_summary *
  * alarms and the time of the last backup do not. */
 bool restore_keeps_row(struct bytes key);
 /* Turns such rows in options->backend, which is borrowed, into a durable store of the member that
- * options name. It has no membership yet. Its revision is RESTORE_REVISION_GAP higher, and etcd's
- * clients are refused all older ones. Errors: CORRUPT (rows are missing), IO, NO_SPACE. */
-enum err_code restore_finish(const struct store_options *options, struct err *err) MUST_USE;
-/* Does the same to an open store, in one durable step, and keeps its file ids. The store is to be
- * closed then. */
+ * options name. It has no membership yet. Its revision is higher by gap, a multiple of
+ * RESTORE_REVISION_GAP, and etcd's clients are refused all older ones. Errors: CORRUPT (rows are
+ * missing), IO, NO_SPACE. */
+enum err_code restore_finish(const struct store_options *options, kv_rev gap,
+                             struct err *err) MUST_USE;
+/* Does the same to an open store, with the smallest gap, in one durable step, and keeps its file
+ * ids. The store is to be closed then. */
 enum err_code restore_succeed(struct store *store, const struct store_options *options,
                               struct err *err) MUST_USE;
 /* Compacts the rows of a backup in backend at their revision, so that another backup of them has no

@@ -54,7 +54,7 @@ static void loaded_rows_make_a_valid_store(void **state)
     assert_int_equal(load_finish(load, 12, 3 * QUOTA_DEFAULT, &err), ERR_OK);
     load_free(load);
 
-    assert_int_equal(restore_finish(&options, &err), ERR_OK);
+    assert_int_equal(restore_finish(&options, RESTORE_REVISION_GAP, &err), ERR_OK);
     assert_int_equal(store_open(&store, &options, &err), ERR_OK);
     assert_int_equal(store_validate(store, &err), ERR_OK);
     assert_int_equal(store_revision(store), 12 + RESTORE_REVISION_GAP);
