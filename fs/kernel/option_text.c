@@ -19,10 +19,8 @@ char *option_text_format(const struct kernel_options *options)
         buf_append(&out, BYTES_LITERAL(",noexec"));
     if (options->is_sync)
         buf_append(&out, BYTES_LITERAL(",sync"));
-    if (!options->allow_dev_suid)
-        buf_append(&out, BYTES_LITERAL(",nosuid,nodev"));
-    else
-        buf_append(&out, BYTES_LITERAL(",suid,dev"));
+    buf_append_format(&out, ",%s,%s", options->allow_suid ? "suid" : "nosuid",
+                      options->allow_dev ? "dev" : "nodev");
     buf_append(&out, BYTES_LITERAL(",noatime"));
     if (options->labels && selinux_is_enabled())
         selinux_format_options(options->labels, &out);

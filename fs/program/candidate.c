@@ -81,18 +81,19 @@ enum err_code candidate_open(struct candidate **ret, struct event_loop *events, 
 {
     struct candidate *candidate = *ret = mem_xalloc(sizeof *candidate);
     struct fs_options fs = options->fs;
-    *candidate = (struct candidate){
-        .events = events,
-        .loop.set_alarm = set_alarm,
-        .kernel_options = {.mountpoint = path,
-                           .fsname = "concordfs-candidate",
-                           .labels = &options->labels,
-                           .allow_other = options->allow_other,
-                           .read_only = true,
-                           .allow_dev_suid = mount_options_allow_dev_suid(options),
-                           .no_exec = options->no_exec},
-        .poll.readable = on_readable,
-        .alarm.fire = on_alarm};
+    *candidate =
+        (struct candidate){.events = events,
+                           .loop.set_alarm = set_alarm,
+                           .kernel_options = {.mountpoint = path,
+                                              .fsname = "concordfs-candidate",
+                                              .labels = &options->labels,
+                                              .allow_other = options->allow_other,
+                                              .read_only = true,
+                                              .allow_suid = mount_options_allow_suid(options),
+                                              .allow_dev = mount_options_allow_dev(options),
+                                              .no_exec = options->no_exec},
+                           .poll.readable = on_readable,
+                           .alarm.fire = on_alarm};
     fs.reads = FS_READS_LOCAL;
     fs.inotify = false;
     fs.mountpoint = path;

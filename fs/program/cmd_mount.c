@@ -183,18 +183,13 @@ static int start_planned(struct mount_arguments *arguments, const struct plan *p
 }
 
 /* mount(8) hides the order of these options, so the result may not be the intended one. */
-static void warn_of_dev_suid(const struct mount_options *options)
+static void warn_of_dev_suid(const struct mount_options *options, const char *restriction,
+                             bool holds)
 {
-    if (!options->allow_dev_suid)
-        return;
-    if (!mount_options_allow_dev_suid(options))
-        fputs("concordfs mount: warning: nosuid or nodev overrides dev_suid; to allow device files "
-              "and set-ID bits, remove both\n",
-              stderr);
-    else if (mount_options_names(options, "nosuid") || mount_options_names(options, "nodev"))
-        fputs("concordfs mount: warning: dev_suid overrides nosuid and nodev; to forbid device "
-              "files and set-ID bits, remove it\n",
-              stderr);
+    if (options->allow_dev_suid && (holds || mount_options_names(options, restriction)))
+        fprintf(stderr, "concordfs mount: warning: %s overrides %s; if that is wrong, remove %s\n",
+                holds ? restriction : "dev_suid", holds ? "dev_suid" : restriction,
+                holds ? restriction : "dev_suid");
 }
 
 static int start_first(struct mount_arguments *arguments)
@@ -202,7 +197,8 @@ static int start_first(struct mount_arguments *arguments)
     struct plan plan = {0};
     struct err err = {0};
     int status = CMD_OK;
-    warn_of_dev_suid(&arguments->options);
+    warn_of_dev_suid(&arguments->options, "nosuid", arguments->options.no_suid);
+    warn_of_dev_suid(&arguments->options, "nodev", arguments->options.no_dev);
     arguments->foreground |= init_process_fork("mount");
     enum err_code code = make_plan(arguments, &plan, &err);
     if (code)

@@ -547,7 +547,8 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
                                             .labels = &options->labels,
                                             .allow_other = options->allow_other,
                                             .read_only = mount_options_is_kernel_read_only(options),
-                                            .allow_dev_suid = mount_options_allow_dev_suid(options),
+                                            .allow_suid = mount_options_allow_suid(options),
+                                            .allow_dev = mount_options_allow_dev(options),
                                             .readdirplus = fs_caches_local_names(mount->fs) ||
                                                            fs_status(mount->fs)->alone,
                                             .no_exec = options->no_exec,

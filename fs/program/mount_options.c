@@ -502,6 +502,7 @@ const char *mount_options_find_change(const struct mount_options *remount, const
             !is_same(option, remount, running->as_given))
             return option->name;
     }
-    bool restricts = mount_options_allow_dev_suid(running) && (remount->no_suid || remount->no_dev);
+    bool restricts = (remount->no_suid && mount_options_allow_suid(running)) ||
+                     (remount->no_dev && mount_options_allow_dev(running));
     return restricts ? "dev_suid" : NULL;
 }

@@ -84,9 +84,13 @@ static inline bool mount_options_has_commands(const struct mount_options *option
 {
     return options->render || options->check || options->on_change || options->probe;
 }
-static inline bool mount_options_allow_dev_suid(const struct mount_options *options)
+static inline bool mount_options_allow_suid(const struct mount_options *options)
 {
-    return options->allow_dev_suid && !options->no_suid && !options->no_dev;
+    return options->allow_dev_suid && !options->no_suid;
+}
+static inline bool mount_options_allow_dev(const struct mount_options *options)
+{
+    return options->allow_dev_suid && !options->no_dev;
 }
 /* Replays for watchers must pass the kernel; the filesystem refuses all other changes. */
 static inline bool mount_options_is_kernel_read_only(const struct mount_options *options)

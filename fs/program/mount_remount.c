@@ -14,7 +14,8 @@ static unsigned long flags_of(const struct mount_options *options)
 {
     return MS_NOATIME | (mount_options_is_kernel_read_only(options) ? MS_RDONLY : 0UL) |
            (options->no_exec ? MS_NOEXEC : 0UL) | (options->is_sync ? MS_SYNCHRONOUS : 0UL) |
-           (mount_options_allow_dev_suid(options) ? 0UL : MS_NOSUID | MS_NODEV);
+           (mount_options_allow_suid(options) ? 0UL : MS_NOSUID) |
+           (mount_options_allow_dev(options) ? 0UL : MS_NODEV);
 }
 
 static bool has_same_flags(const struct mount_options *left, const struct mount_options *right)

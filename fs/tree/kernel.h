@@ -167,7 +167,7 @@ struct kernel_options {
     const char *mountpoint;
     const char *fsname;
     const struct selinux_labels *labels; /* may be NULL; ignored without SELinux, as by mount(8) */
-    bool allow_other, read_only, allow_dev_suid, no_exec, is_sync;
+    bool allow_other, read_only, allow_suid, allow_dev, no_exec, is_sync;
     bool readdirplus;               /* entries of listings carry attributes where that saves lookups */
     bool debug;
     int wake_fd;  /* the only descriptor that separate_thread leaves open */

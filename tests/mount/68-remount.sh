@@ -157,11 +157,11 @@ gives() { # the options in fstab, the restrictions that result, and a command
     "$program" umount "$mnt"
     umount /etc
 }
-gives dev_suid "nosuid nodev" mount -o nosuid
-gives dev_suid,nodev,defaults "nosuid nodev" mount
+gives dev_suid nosuid mount -o nosuid
+gives dev_suid,nodev,defaults nodev mount
 gives nosuid,nodev,dev_suid "" mount
 gives user,dev_suid "" mount
-gives dev_suid,nosuid "nosuid nodev" "$work/sbin/mount.concordfs" -o "data=$data,dev_suid" concordfs:/
+gives dev_suid,nosuid nosuid "$work/sbin/mount.concordfs" -o "data=$data,dev_suid" concordfs:/
 : >"$LIBMOUNT_FSTAB"
 ends 0 "$program" mount --data "$data" -o nosuid,dev_suid "$mnt"
 fails_with 'cannot change the option "dev_suid"' mount -o remount,nosuid "$mnt"
