@@ -1,7 +1,7 @@
 # Tests of client mounts.
 CLIENT_MOUNT_TESTS = tests/mount/92-client-invitation.sh \
 	tests/mount/91-client.sh tests/mount/92-client-faults.sh tests/mount/93-local-reads.sh \
-	tests/mount/51-events.sh \
+	tests/mount/51-events.sh tests/mount/51-missed-events.sh \
 	tests/mount/94-requests.sh tests/mount/92-client-check.sh tests/mount/92-client-jumps.sh \
 	tests/mount/92-client-finished.sh tests/mount/92-client-times.sh tests/mount/92-client-seconds.sh \
 	tests/mount/92-client-etcd-check.sh tests/mount/92-client-scrub.sh tests/mount/78-unused-bytes.sh \

@@ -91,6 +91,7 @@ static void add_node(struct notify *notify, struct node *node, struct list *ever
     if (!item)
         return;
     item->change.changes = KV_CHANGED_META;
+    item->change.may_be_replaced = item->change.ino && !place.is_directory && !node_has_links(node);
     add_item(everything, item);
 }
 

@@ -1,33 +1,36 @@
-/* inotify for changes made elsewhere: the kernel's notes cause no event, so the notifier repeats on the
- * mount what happened, as system calls of its own, and the loop answers the requests of these calls from
- * memory: nothing is changed, nobody is asked. What local watchers see is what a local change shows:
+/* inotify for changes made elsewhere: the kernel's notes cause no event, so the notifier repeats on
+ * the mount what happened, as system calls of its own, and the loop answers the requests of these
+ * calls from memory: nothing is changed, nobody is asked. What local watchers see is what a local
+ * change shows:
  *
- *   content changed     open, truncate to the same size, close: OPEN, MODIFY, CLOSE_WRITE (a file with an
- *                       execute bit: its time alone, because an open for writing fails someone's exec)
- *   record changed      chmod to the same mode: ATTRIB; between open and close if the modification time changed, as
- *                       touch does: OPEN, ATTRIB, CLOSE_WRITE
- *   name came, went     creat, mkdir, mknod or symlink; unlink or rmdir: CREATE (a file that is not empty:
- *                       MODIFY and CLOSE_WRITE too), DELETE; a watch on the file itself: ATTRIB, DELETE_SELF
- *   renamed             rename: MOVED_FROM, MOVED_TO with one cookie; a watch on a replaced file: ATTRIB,
- *                       DELETE_SELF
+ *   content changed     open, truncate to the same size, close: OPEN, MODIFY, CLOSE_WRITE (a file
+ * with an execute bit: its time alone, because an open for writing fails someone's exec) record
+ * changed      chmod to the same mode: ATTRIB; between open and close if the modification time
+ * changed, as touch does: OPEN, ATTRIB, CLOSE_WRITE name came, went     creat, mkdir, mknod or
+ * symlink; unlink or rmdir: CREATE (a file that is not empty: MODIFY and CLOSE_WRITE too), DELETE;
+ * a watch on the file itself: ATTRIB, DELETE_SELF renamed             rename: MOVED_FROM, MOVED_TO
+ * with one cookie; a watch on a replaced file: ATTRIB, DELETE_SELF replaced otherwise  the same
+ * from a temporary name, and then as if the content had changed
  *
- * It is replayed by path for watchers of the directory, and of the file at the node that the name had. Watches on other
- * nodes of the file (nodes.h) are reached by the node's handle, or by a temporary name in .fs. Without
- * CAP_DAC_READ_SEARCH, they may not hear of a remote removal. A change of a name is replayed in the directory that had
- * the name, even if that was removed since. It leaves alone what has that name by now (aside.h).
+ * It is replayed by path for watchers of the directory, and of the file at the node that the name
+ * had. Watches on other nodes of the file (nodes.h) are reached by the node's handle, or by a
+ * temporary name in .fs. Without CAP_DAC_READ_SEARCH, they may not hear of a remote removal. A
+ * change of a name is replayed in the directory that had the name, even if that was removed since.
+ * It leaves alone what has that name by now (aside.h).
  *
- * Never: for what nobody watches (watchers.h says who does, and what looking costs), unless there may be
- * unknown watchers or a directory has moved; for what this mount changed itself, which the kernel
- * has told already, except as local_events.h says.
- * Never an error: a replay that fails is an event that nobody hears. Where the one who mounted is not root,
- * he must be allowed to do what is replayed.
+ * Never: for what nobody watches (watchers.h says who does, and what looking costs), unless there
+ * may be unknown watchers or a directory has moved; for what this mount changed itself, which the
+ * kernel has told already, except as local_events.h says. Never an error: a replay that fails is an
+ * event that nobody hears. Where the one who mounted is not root, he must be allowed to do what is
+ * replayed.
  *
- * Nothing outside of the mount is ever touched, whatever others put in place of a directory meanwhile: the
- * system calls are made beneath a descriptor of the mount's root (beneath.h). That is opened for each
- * replay, because the mount cannot be taken away while it is open. The notifier may wait for the loop,
- * never the other way round.
+ * Nothing outside of the mount is ever touched, whatever others put in place of a directory
+ * meanwhile: the system calls are made beneath a descriptor of the mount's root (beneath.h). That
+ * is opened for each replay, because the mount cannot be taken away while it is open. The notifier
+ * may wait for the loop, never the other way round.
  *
- * What a replay costs is its system calls: some five requests, 0.1 to 0.3 ms, of the notifier's thread.
+ * What a replay costs is its system calls: some five requests, 0.1 to 0.3 ms, of the notifier's
+ * thread.
  */
 #ifndef FS_REPLAY_H
 #define FS_REPLAY_H
@@ -63,6 +66,7 @@ struct replay_change {
     uint64_t ino, node;                         /* st_ino and nodeid of what stands or stood there; 0:
                                                    unknown, so nobody watches it */
     bool has_ended;                             /* its file: what stands there now is another one */
+    bool may_be_replaced;                       /* changes were missed, so only ino can tell */
     uint64_t to_ino, to_node;                   /* a move: of what was replaced, or exchanged; 0: nothing */
     uint64_t directory_ino, to_directory_ino;   /* 0: not known here, so nobody watches it */
     uint64_t directory_node, to_directory_node; /* nodeids of the directories of the paths; 0: unknown */

@@ -205,6 +205,7 @@ watch ./dir/replaced ./dir/removed ./dir/again dir
 elsewhere rename /dir/next /dir/replaced
 concordfs del /dir/removed
 concordfs del /dir/again
+until_true "the removal is heard, and not taken for a replacement" grep -q '^dir/again delete$' "$heard"
 concordfs put /dir/again ''
 concordfs put /dir/replaced ''
 hears "the end of a file" <<'END'

@@ -336,6 +336,18 @@ def watch_on_replaced_link() -> None:
     first.take_until("attrib")
 
 
+def replacement_is_no_deletion() -> None:
+    sh("cat conf")
+    folder, file = Watch("."), Watch("conf")
+    with backlog():
+        elsewhere("rm conf; echo new >conf")
+    events = folder.take_until("close_write conf")
+    expect("the first events", events[:2], ["moved_from .concordfs-new", "moved_to conf"])
+    expect("a deletion", "delete conf" in events, False)
+    file.take_until("attrib")
+    expect("the folder", sh("ls -A; cat conf").split(), ["conf", "new"])
+
+
 def watch_follows_into_unknown_folder() -> None:
     watch = Watch("conf")
     elsewhere("mkdir -p far/off; mv conf far/off; echo new >far/off/conf")
@@ -349,7 +361,7 @@ SITUATIONS = {
                mount_below_new_folder, mount_below_renamed_folder, mount_below_replaced_folder,
                removed_folder_reports_its_files, unexposed_tree_costs_nothing,
                replayed_folder_can_be_watched, watch_beside_reader,
-               watch_on_replaced_link, watch_follows_into_unknown_folder],
+               watch_on_replaced_link, replacement_is_no_deletion, watch_follows_into_unknown_folder],
 }
 
 
