@@ -46,7 +46,7 @@ libmvcc_a_SOURCES += \
 	mvcc/history/undo_moves.c \
 	mvcc/history/permissions.c mvcc/history/permissions.h \
 	mvcc/history/successor.c mvcc/history/successor.h \
-	mvcc/history/times.c mvcc/history/compare.c mvcc/history/compare.h
+	mvcc/history/times.c mvcc/history/times.h mvcc/history/compare.c mvcc/history/compare.h
 
 # mirror: the store of a client mount
 libmvcc_a_SOURCES += \

@@ -138,7 +138,7 @@ struct history_change {
 
 enum history_query_kind {
     /* Finds the last revision at or before each of times: one point for each. Where a leader's
-     * clock was set back, several revisions fit, and any of them is returned. */
+     * clock was set back, several fit: see mvcc/history/times.h. Up to 0.8, any was returned. */
     HISTORY_TIMES = 1,
     /* Finds the revisions above the floor that changed the scope, newest first, beginning at
      * revision (0: the newest). The search is bounded: a result may have fewer than limit points,

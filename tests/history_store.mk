@@ -5,6 +5,10 @@ UNIT += tests/unit/history/test_when
 tests_unit_history_test_when_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_when_LDADD = $(TREE_TEST_LIBS)
 
+UNIT += tests/unit/history/test_times
+tests_unit_history_test_times_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_history_test_times_LDADD = $(TREE_TEST_LIBS)
+
 UNIT += tests/unit/history/test_queries
 tests_unit_history_test_queries_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_queries_LDADD = $(TREE_TEST_LIBS)

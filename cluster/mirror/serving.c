@@ -149,6 +149,24 @@ static void serve_final_time(struct mirror *mirror, struct kv_request *request)
     finish(request, point && !point->is_final ? ERR_FUTURE : code);
 }
 
+/* Advances the scan that a query by time needs (mvcc/history/times.h). Returns true if more is
+ * left: the request is then queued again, so that other reads and new revisions do not wait for it.
+ */
+static bool defer_for_scan(struct mirror *mirror, struct kv_request *request)
+{
+    if (request->kind != KV_HISTORY_QUERY || request->query->kind != HISTORY_TIMES)
+        return false;
+    struct kv_request scan = {.kind = KV_HISTORY_QUERY,
+                              .query = &(struct history_query){.kind = HISTORY_TIMES}};
+    bool is_busy = store_read(copy_store(mirror->current), &scan, READ_LOOP_STEPS) == ERR_BUSY;
+    kv_request_release(&scan);
+    if (is_busy) {
+        list_push_back(&mirror->serving.ready, &request->link);
+        mirror_wake(mirror);
+    }
+    return is_busy;
+}
+
 static void serve(struct mirror *mirror, struct kv_request *request)
 {
     if (request->stage == STAGE_CANCELED)
@@ -159,6 +177,8 @@ static void serve(struct mirror *mirror, struct kv_request *request)
         finish(request, ERR_READ_ONLY);
     else if (!mirror->current)
         finish(request, ERR_NO_LEADER);
+    else if (defer_for_scan(mirror, request))
+        return;
     else if (wants_final_time(request))
         serve_final_time(mirror, request);
     else if (request->stage == STAGE_NEW && mirror->options.is_strict &&

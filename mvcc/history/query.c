@@ -5,6 +5,7 @@
 #include "mvcc/history/feed.h"
 #include "mvcc/history/folder.h"
 #include "mvcc/history/pins.h"
+#include "mvcc/history/times.h"
 #include "mvcc/history/undo.h"
 #include "mvcc/index/range.h"
 #include "proto/base/limits.h"
@@ -16,16 +17,6 @@
 static size_t limit_of(const struct history_query *query)
 {
     return query->limit ? query->limit : HISTORY_PAGE_MAX;
-}
-
-static enum err_code run_times(const struct history_source *source,
-                               const struct history_query *query, struct history_result *ret)
-{
-    enum err_code code = ERR_OK;
-    ret->points = ARENA_NEW_ARRAY(source->arena, struct history_point, query->time_count);
-    for (; ret->count < query->time_count && !code; ret->count++)
-        code = history_find_time(source, query->times[ret->count], &ret->points[ret->count]);
-    return code;
 }
 
 /* ---- the log ---- */
@@ -261,7 +252,7 @@ enum err_code history_query_run(const struct history_source *source,
         .floor = source->floor, .newest = source->newest, .floor_time = source->floor_time};
     switch (query->kind) {
     case HISTORY_TIMES:
-        return run_times(source, query, ret);
+        return history_find_times(source, query, ret);
     case HISTORY_LOG:
         return run_log(source, query, ret);
     case HISTORY_DIFF:

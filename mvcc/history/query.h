@@ -8,9 +8,6 @@ enum err_code history_query_run(const struct history_source *source,
                                 const struct history_query *query,
                                 struct history_result *ret) MUST_USE;
 
-/* Finds the last revision at or before time. */
-enum err_code history_find_time(const struct history_source *source, kv_time time,
-                                struct history_point *ret) MUST_USE;
 /* Finds the time of a readable revision; 0: unknown. */
 enum err_code history_time_of(const struct history_source *source, kv_rev revision,
                               kv_time *ret) MUST_USE;

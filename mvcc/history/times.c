@@ -1,7 +1,63 @@
 /* Finds revisions by their times, in column r. Not every revision has a change there: restoring a
  * backup skips a billion of them. */
+#include "mvcc/history/times.h"
+
 #include "mvcc/history/query.h"
 #include "mvcc/index/changes.h"
+
+/* Two successive revisions, of which the second has the earlier time. */
+struct clock_step {
+    kv_rev from, to;
+    kv_time from_time, to_time;
+};
+
+/* Returns the revision up to which the list is complete. Several threads may scan at once. None
+ * skips a readable revision, so the first to reach it notes it. */
+static kv_rev note_revision(struct clock_steps *steps, kv_rev revision, kv_time time)
+{
+    pthread_mutex_lock(&steps->lock);
+    struct clock_step step = {steps->last.revision, revision, steps->last.time, time};
+    if (step.to > step.from && step.to_time < step.from_time)
+        buf_append(&steps->list, bytes_of(&step, sizeof step));
+    if (step.to > step.from)
+        steps->last = (struct history_point){.revision = revision, .time = time};
+    pthread_mutex_unlock(&steps->lock);
+    return step.to > step.from ? step.to : step.from;
+}
+
+static enum err_code scan(const struct history_source *source)
+{
+    struct arena arena = {0};
+    struct change_cursor cursor;
+    struct change_row row;
+    enum err_code code = ERR_OK;
+    kv_rev done = note_revision(source->clock_steps, source->floor, source->floor_time);
+    change_cursor_init(&cursor, source->view, (struct revision){done + 1, 0});
+    while (done < source->newest &&
+           !(code = change_cursor_next(&cursor, &arena, &row, source->err))) {
+        done = note_revision(source->clock_steps, row.revision.main, row.time);
+        arena_clear(&arena);
+    }
+    change_cursor_release(&cursor);
+    arena_release(&arena);
+    return code == ERR_NOT_FOUND || code == ERR_CORRUPT ? ERR_OK : code;
+}
+
+/* Drops the compacted steps, and copies the others, because the list may change during a search. */
+static enum err_code copy_steps(const struct history_source *source, struct buf *ret)
+{
+    struct buf *list = &source->clock_steps->list;
+    pthread_mutex_lock(&source->clock_steps->lock);
+    enum err_code code = view_spend(source->view, list->size / VIEW_STEP_BYTES, source->err);
+    const struct clock_step *all = (const struct clock_step *)list->data;
+    for (size_t i = 0; i < list->size / sizeof *all && !code; i++)
+        if (all[i].from > source->floor)
+            buf_append(ret, bytes_of(&all[i], sizeof *all));
+    if (!code)
+        buf_assign(list, buf_bytes(ret));
+    pthread_mutex_unlock(&source->clock_steps->lock);
+    return code;
+}
 
 /* The result lies in [low.revision, high). */
 struct search {
@@ -68,22 +124,55 @@ static enum err_code narrow(const struct history_source *source, struct search *
     return code;
 }
 
-enum err_code history_find_time(const struct history_source *source, kv_time time,
-                                struct history_point *ret)
+/* Replaces best by the fit of run, unless that is earlier. Only the last run has no high_time. */
+static enum err_code search_run(const struct history_source *source, struct search run,
+                                struct search *best)
 {
-    struct search search = {.time = time,
-                            .low = {.revision = source->floor, .time = source->floor_time},
-                            .high = source->newest + 1};
-    enum err_code code = ERR_OK;
-    if (!source->floor_time)
-        code = point_from(source, source->floor + 1, &search.low);
-    if (!search.low.revision || search.low.time > time) {
-        *ret = (struct history_point){.is_final = search.low.revision || source->clock > time};
-        return code;
+    if (!run.low.revision || run.low.time > run.time ||
+        (run.high_time && run.high_time <= run.time))
+        return ERR_OK;
+    enum err_code code = narrow(source, &run);
+    if (run.low.time >= best->low.time)
+        *best = run;
+    return code;
+}
+
+static enum err_code find_time(const struct history_source *source, const struct buf *steps,
+                               kv_time time, struct history_point *ret)
+{
+    struct history_point first, floor = {.revision = source->floor, .time = source->floor_time};
+    struct search best = {0};
+    enum err_code code = point_from(source, source->floor + 1, &first);
+    kv_time oldest = floor.time ? floor.time : first.time;
+    if (!code && floor.time)
+        code =
+            search_run(source, (struct search){time, floor, floor.revision + 1, first.time}, &best);
+    const struct clock_step *step = (const struct clock_step *)steps->data;
+    for (size_t n = steps->size / sizeof *step; n && step->to <= source->newest && !code;
+         n--, step++) {
+        code = search_run(source, (struct search){time, first, step->from, step->from_time}, &best);
+        first = (struct history_point){.revision = step->to, .time = step->to_time};
     }
-    code = narrow(source, &search);
-    *ret = search.low;
-    ret->is_final = search.high_time > time || source->clock > time;
+    if (!code)
+        code = search_run(source, (struct search){time, first, source->newest + 1, 0}, &best);
+    if (time < oldest && (!best.low.revision || oldest - time < time - best.low.time))
+        best = (struct search){.high_time = oldest};
+    *ret = best.low;
+    ret->is_final = best.high_time > time || source->clock > time;
+    return code;
+}
+
+enum err_code history_find_times(const struct history_source *source,
+                                 const struct history_query *query, struct history_result *ret)
+{
+    struct buf steps = {0};
+    enum err_code code = scan(source);
+    if (!code && query->time_count)
+        code = copy_steps(source, &steps);
+    ret->points = ARENA_NEW_ARRAY(source->arena, struct history_point, query->time_count);
+    for (; ret->count < query->time_count && !code; ret->count++)
+        code = find_time(source, &steps, query->times[ret->count], &ret->points[ret->count]);
+    buf_release(&steps);
     return code;
 }
 

@@ -155,6 +155,7 @@ static struct history_source source_of(const struct reader *reader, const struct
                                    .floor_time = reading->state.floor_time,
                                    .clock = reading->state.clock,
                                    .origin = reader->store->origin,
+                                   .clock_steps = &reader->store->clock_steps,
                                    .arena = reader->arena,
                                    .err = reader->err};
 }

@@ -12,6 +12,7 @@ void store_writer_new(struct store *store)
 {
     store->batch = batch_new(store->backend);
     store->sessions = sessions_new(store->backend, store->batch);
+    store->clock_steps = (struct clock_steps){.lock = PTHREAD_MUTEX_INITIALIZER};
 }
 
 void store_writer_free(struct store *store)
@@ -19,6 +20,7 @@ void store_writer_free(struct store *store)
     sessions_free(store->sessions);
     batch_free(store->batch);
     spans_free(store->spans);
+    buf_release(&store->clock_steps.list);
     store->sessions = NULL;
     store->batch = NULL;
     store->spans = NULL;

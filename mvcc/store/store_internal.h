@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "mvcc/auth/auth.h"
+#include "mvcc/history/times.h"
 #include "mvcc/index/config.h"
 #include "mvcc/index/names.h"
 #include "mvcc/index/pinned.h"
@@ -121,6 +122,7 @@ struct store {
     atomic_bool alarm, is_guarded, hides_client_keys, is_quota_full;
     _Atomic size_t alarm_count;
     _Atomic kv_rev client_floor_published;
+    struct clock_steps clock_steps;
 
     pthread_mutex_t lock;               /* of the notes, and what is published below */
     struct buf configuration;           /* as published */
