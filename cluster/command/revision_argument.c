@@ -178,7 +178,8 @@ static void mention_same_second(struct resolution *resolution, const struct when
                                   .limit = 2};
     size_t other = is_end_used ? 1 : 0;
     if (client_query_history(resolution->client, &query, &log, &ignored) != ERR_OK ||
-        log.count <= other || log.points[other].time < when->time)
+        log.count <= other || log.points[other].time < when->time ||
+        log.points[other].time > when->end)
         return;
     err_set(&resolution->message, ERR_INVALID,
             is_end_used
