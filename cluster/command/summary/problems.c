@@ -240,8 +240,9 @@ static void check_clock(struct summary *summary)
     uint64_t behind_s = summary_number(summary, "clock_behind_s");
     if (behind_s)
         summary_add_problem(summary, SUMMARY_WARNING,
-                            "The clock of this host is %s behind. Synchronize it, for example with "
-                            "\"timedatectl set-ntp true\".",
+                            "The clock of this host is %s behind, or a leader's clock was ahead. "
+                            "If \"date\" is right here and on the leader, this warning ends by "
+                            "itself. Otherwise run \"timedatectl set-ntp true\" there.",
                             readable_duration((int64_t)behind_s).text);
 }
 

@@ -75,7 +75,8 @@ function ofField(status, name, text, code = null) {
     return {isUrgent: false, text: "History was deleted early, because a disk was nearly full.",
       advice: "That happens if a majority of the voters has less than 192 MiB free, and it helps."};
   if (name === "clock_behind_s")
-    return {isUrgent: false, text: `The clock of this host is ${text} s behind.`, advice: "Synchronize it:",
+    return {isUrgent: false, text: `The clock of this host is ${text} s behind, or a leader's clock was ahead.`,
+      advice: "If the time is right here and on the leader, this warning ends by itself. Otherwise, run there:",
       command: "timedatectl set-ntp true"};
   if (name === "slow disk" || name === "slow link")
     return {isUrgent: false, text: sentence(`${name}: ${text}`), advice: "Saves take longer."};
