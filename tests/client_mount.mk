@@ -5,7 +5,7 @@ CLIENT_MOUNT_TESTS = tests/mount/92-client-invitation.sh \
 	tests/mount/94-requests.sh tests/mount/92-client-check.sh tests/mount/92-client-jumps.sh \
 	tests/mount/92-client-finished.sh tests/mount/92-client-times.sh tests/mount/92-client-seconds.sh \
 	tests/mount/92-client-etcd-check.sh tests/mount/92-client-scrub.sh tests/mount/78-unused-bytes.sh \
-	tests/mount/35-sent-bytes.sh
+	tests/mount/35-sent-bytes.sh tests/mount/92-client-clock.sh
 dist_check_SCRIPTS += $(CLIENT_MOUNT_TESTS)
 TESTS += $(CLIENT_MOUNT_TESTS)
 EXTRA_DIST += tests/mount/client.sh tests/mount/folder_events.py tests/mount/order.py tests/mount/requests.py \
