@@ -39,6 +39,16 @@ mode_t acl_mode(struct bytes acl, mode_t mode)
     return mode;
 }
 
+mode_t acl_plain_mode(struct bytes acl, mode_t mode)
+{
+    for (size_t i = 0; i < acl_count(acl); i++) {
+        struct acl_entry entry = acl_entry_at(acl, i);
+        if (entry.tag == ACL_OWNING_GROUP && acl_is_extended(acl))
+            mode &= ~070U | entry.rights << 3;
+    }
+    return mode;
+}
+
 struct bytes acl_with_mode(struct bytes acl, mode_t mode, struct arena *arena)
 {
     if (acl.size == 0)

@@ -40,6 +40,9 @@ struct acl_entry acl_entry_at(struct bytes acl, size_t index);
 bool acl_is_extended(struct bytes acl);
 /* Returns mode with the permissions that acl stands for. */
 mode_t acl_mode(struct bytes acl, mode_t mode);
+/* Returns what a file with this access ACL and mode allows without the named users and groups. The
+ * group bits of mode are the mask, so the owning group has only those that its entry has too. */
+mode_t acl_plain_mode(struct bytes acl, mode_t mode);
 /* Returns the access ACL of a file with this mode, as programs see it; in arena. */
 struct bytes acl_with_mode(struct bytes acl, mode_t mode, struct arena *arena);
 /* Sets the extended attributes of a new file or folder from acl, the default ACL of its parent: the

@@ -3,6 +3,7 @@
 #include "tests/unit/fs/sync/sets_fixture.h"
 
 #include "fs/sync/export.h"
+#include "proto/acl.h"
 #include "proto/level.h"
 #include "proto/pieces.h"
 #include "tests/sim/door/kv_direct.h"
@@ -161,6 +162,23 @@ static void names_and_modes_are_those_of_a_mount(void **state)
     rig->direct.observer->reset(rig->direct.observer);
     assert_ok(update(rig));
     assert_file(rig, "d/f", 0600, BYTES_LITERAL("/p/d/f"));
+}
+
+static void the_mask_of_an_acl_gives_the_group_nothing(void **state)
+{
+    /* u::rwx, u:9:rwx, g::r-x, m::rwx, o::--- */
+    struct meta_xattr acl = {
+        ACL_ACCESS, BYTES_LITERAL("\2\0\0\0\1\0\7\0\0\0\0\0\2\0\7\0\11\0\0\0\4\0\5\0\0\0\0\0"
+                                  "\20\0\7\0\0\0\0\0\40\0\0\0\0\0\0\0")};
+    struct meta meta = {.has_mode = true, .mode = 0660, .xattrs = &acl, .xattr_count = 1};
+    struct rig *rig = *state;
+    put(rig, "/p/f", "", meta);
+    meta.type = META_DIRECTORY;
+    meta.mode = 0770;
+    put(rig, "/p/d", NULL, meta);
+    assert_exports(rig, "d/ f ");
+    assert_file(rig, "f", 0640, BYTES_EMPTY);
+    assert_int_equal(file_set_find(export_files(rig->exporter), "d")->mode, 0750);
 }
 
 /* Checks that each update fails with text, until key is deleted. */
@@ -343,10 +361,14 @@ static void updates_equal_a_scan_within_a_scope(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_RIG(names_and_modes_are_those_of_a_mount), WITH_RIG(only_what_is_in_the_scope_rejects),
-        WITH_RIG(an_unfinished_file_replaces_nothing),  WITH_RIG(a_large_file_passes_in_pieces),
-        WITH_RIG(an_update_reads_only_the_changes),     WITH_RIG(updates_equal_a_scan),
+        WITH_RIG(names_and_modes_are_those_of_a_mount),
+        WITH_RIG(only_what_is_in_the_scope_rejects),
+        WITH_RIG(an_unfinished_file_replaces_nothing),
+        WITH_RIG(a_large_file_passes_in_pieces),
+        WITH_RIG(an_update_reads_only_the_changes),
+        WITH_RIG(updates_equal_a_scan),
         WITH_RIG(updates_equal_a_scan_within_a_scope),
+        WITH_RIG(the_mask_of_an_acl_gives_the_group_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
