@@ -120,8 +120,7 @@ void forecast_plan(struct installer *installer, const struct install_plan *plan,
         bool will_be_private =
             follow_privacy(&cluster, step->path,
                            file_entry_is_private(step->entry) || is_private_version(&step->wanted));
-        bool is_private = (was_private && step->found.version.kind != TARGET_ABSENT) ||
-                          (will_be_private && step->entry);
+        bool is_private = was_private || (will_be_private && step->entry);
         const struct forecast_change refused = {.path = step->path, .refusal = step->refusal};
         if (step->refusal)
             continues = visitor->visit(visitor->context, &refused);
