@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #define LOGGED_LIMITS_MAX 10
+#define READ_BITS (S_IRUSR | S_IRGRP | S_IROTH)
 
 /* Without privileges, the installer could neither compare a file nor fill a folder whose mode
  * excludes its owner. */
@@ -20,7 +21,39 @@ struct file_version modes_wanted_version(const struct installer *installer,
     return version;
 }
 
-/* A takeover sets the limit. A local chmod to exactly the published mode raises it. */
+/* Returns the bits that a rule may give its group. With an ACL they are its mask, which would admit
+ * others too. But a later setfacl does not lock out a group to which a rule has opened the file. */
+static uint32_t find_group_limit(const struct manifest_record *record,
+                                 const struct file_access *access, uint32_t mode)
+{
+    if (!access->acl.size)
+        return S_IRWXG;
+    bool was_opened = record && record->installed.kind == TARGET_REGULAR &&
+                      record->installed.mode & ~mode & S_IRGRP;
+    return was_opened ? record->installed.mode & S_IRWXG : 0;
+}
+
+void modes_apply_rules(const struct installer *installer, const struct file_entry *entry,
+                       const struct manifest_record *record, struct file_owner ruled_owner,
+                       const struct file_access *access, struct file_version *version)
+{
+    const struct installer_options *options = &installer->options;
+    uint32_t mode = version->mode;
+    if (!entry || entry->kind != FILE_REGULAR)
+        return;
+    if (ruled_owner.gid != GID_DEFAULT && !(entry->mode & S_IRWXO))
+        mode |= entry->mode & find_group_limit(record, access, mode);
+    if (entry->words.fate == FATE_OVERRIDE)
+        mode |= entry->mode & ((mode & READ_BITS) >> 2);
+    /* Release 0.8 has applied no rule to a mode, and an upgrade must not change one. */
+    bool is_older = mode != version->mode && record && manifest_record_matches(record, version) &&
+                    options->is_unchanged && options->is_unchanged(options->context, entry);
+    if (!is_older)
+        version->mode = mode;
+}
+
+/* A takeover sets the limit. A local chmod to exactly the published mode raises it, but a rule that
+ * has given the file that mode does not: the limit must hold again when the rule goes. */
 uint32_t modes_choose_limit(const struct install_step *step, const struct manifest_record *record)
 {
     const struct file_version *found = &step->found.version;
@@ -33,7 +66,9 @@ uint32_t modes_choose_limit(const struct install_step *step, const struct manife
         return limit & found->mode;
     bool has_consent = step->entry && !step->is_substitute && found->mode == step->entry->mode &&
                        file_version_same_content(found, &record->installed);
-    return has_consent ? limit | found->mode : limit;
+    if (!has_consent)
+        return limit;
+    return limit | (found->mode != record->installed.mode ? found->mode : record->access.granted);
 }
 
 /* Returns the bits that setfacl has added to the published mode. In a file with an ACL, the bits of

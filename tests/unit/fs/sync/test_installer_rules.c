@@ -57,6 +57,65 @@ static void need_attributes(void)
 #define assert_owners(paths, owners)                                                               \
     shell("cd dir; set -- $(stat -c %u:%g " paths "); [ \"$*\" = '" owners "' ] || ! echo \"$*\"")
 
+/* ---- modes ---- */
+
+static void execute_bits_follow_an_override_while_it_lasts(void **state)
+{
+    (void)state;
+    shell("cd dir; printf 0 | tee a b c >plain; chmod 640 b; chmod 755 c");
+    const char *tree = "a=1:755 b=1:755 c=1 plain=1:755";
+    commit("? override", tree);
+    assert_dir("a=1:755 b=1:750 c=1 plain=1");
+    commit(NULL, tree);
+    assert_dir("a=1 b=1:640 c=1 plain=1");
+    commit("? override", tree);
+    commit("? override", "");
+    assert_dir("a=0 b=0:640 c=0:755");
+}
+
+static void a_named_group_gets_the_bits_of_a_closed_file(void **state)
+{
+    (void)state;
+    need_root();
+    shell("cd dir; printf 0 | tee key public >user; chmod 600 *");
+    const char *rules = "* owner=:7\nuser owner=7", *tree = "key=1:640 public=1 user=1:640";
+    commit(rules, tree);
+    assert_dir("key=1:640 public=1:600 user=1:600");
+    commit(rules, "key=2:640");
+    commit(rules, "key=2");
+    assert_dir("key=2:600");
+    commit(rules, "key=2:640");
+    /* The earlier group returns, and must not inherit the access, even after a failure. */
+    fixture.failing_flush = 2;
+    assert_err(try_commit(NULL, "key=2:640"), NO_SPACE);
+    commit(NULL, "key=2:640");
+    assert_dir("key=2:600");
+}
+
+static void a_rule_neither_widens_nor_narrows_the_mask_of_an_acl(void **state)
+{
+    /* u::rw-, u:9:r--, g::r--, m::r--, o::--- */
+    static const char acl[] = "\2\0\0\0\1\0\6\0\0\0\0\0\2\0\4\0\11\0\0\0\4\0\4\0\0\0\0\0"
+                              "\20\0\4\0\0\0\0\0\40\0\0\0\0\0\0\0";
+    (void)state;
+    need_root();
+    shell("printf 0 | tee dir/early >dir/late");
+    if (setxattr("dir/early", "system.posix_acl_access", acl, sizeof acl - 1, 0) != 0)
+        skip();
+    shell("chmod 600 dir/*");
+    commit("* owner=:7", "early=1:640 late=1:640");
+    assert_int_equal(setxattr("dir/late", "system.posix_acl_access", acl, sizeof acl - 1, 0), 0);
+    commit("* owner=:7", "early=2:640 late=2:640");
+    assert_dir("early=2:600 late=2:640");
+    shell("chmod 640 dir/early");
+    restart();
+    commit("* owner=:7", "early=2:640");
+    commit("* owner=:7 override", "early=2:750");
+    assert_dir("early=2:750");
+    commit("* owner=:7", "early=2:750");
+    assert_dir("early=2:640");
+}
+
 /* ---- owner= ---- */
 
 static void the_earlier_owner_returns_part_by_part(void **state)
@@ -445,6 +504,9 @@ static void the_format_rises_with_the_first_word_and_stays(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(execute_bits_follow_an_override_while_it_lasts),
+        TEST(a_named_group_gets_the_bits_of_a_closed_file),
+        TEST(a_rule_neither_widens_nor_narrows_the_mask_of_an_acl),
         TEST(the_earlier_owner_returns_part_by_part),
         TEST(the_owner_of_a_rule_is_repaired_and_does_not_outlast_its_file),
         TEST(the_option_wins_and_a_client_without_root_needs_it),
