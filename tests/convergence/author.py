@@ -11,6 +11,8 @@ SHARED = ["redis.conf", "my app.conf", "logrotate.d/nginx", "logrotate.d/app", "
 PATHS = SHARED + ["app.conf", "run.sh", "ssl/web.key", "ssl/web.crt", "sites/on/shop", "lib/a/b.conf"]
 PATTERNS = ["*.key", "*.conf", "ssl/", "sites", "on/", "sites/*/", "logrotate.d/*", "lib/a/", "app*"]
 OWNERS = ["daemon", "bin:sys", ":daemon", "4242:4243", "4242", "root:root"]
+MODES = {".key": [0o600, 0o640, 0o640, 0o644], "": [0o644, 0o644, 0o644, 0o755, 0o755, 0o750, 0o640, 0o751]}
+LOCAL_MODES = [0o644, 0o644, 0o640, 0o600, 0o600, 0o755, 0o700, 0o604]
 LOCAL_OWNERS = [(0, 0), (0, 0), (5000, 5001), (0, 5001)]
 
 
@@ -30,8 +32,10 @@ class Author:
     def _entry(self, path: str, origin: str) -> Entry:
         if path.startswith("sites/") and self.chance.random() < 0.5:
             return Entry("link", self.text(origin).strip(), 0o777)
-        mode = 0o600 if path.endswith(".key") else 0o755 if path.endswith(".sh") else 0o644
-        return Entry("file", self.text(origin), mode)
+        return Entry("file", self.text(origin), self._mode(path))
+
+    def _mode(self, path: str) -> int:
+        return self.chance.choice(MODES[".key" if path.endswith(".key") else ""])
 
     def local_files(self, host: str, share: float, published: Commit) -> Tree:
         tree: Tree = {}
@@ -42,7 +46,9 @@ class Author:
             if path in published.files and self.chance.random() < 0.25:
                 entry = published.files[path]
             if entry.kind == "file":
-                entry = replace(entry, mode=entry.mode & self.chance.choice([0o777, 0o777, 0o640]))
+                # Paths that can become links get no ACL, because a link would not pass it on.
+                has_acl = not path.startswith("sites/") and self.chance.random() < 0.2
+                entry = replace(entry, mode=self.chance.choice([entry.mode, *LOCAL_MODES]), has_acl=has_acl)
             for folder in folders_of(path):
                 tree.setdefault(folder, Entry("folder", "", 0o755, (0, self.chance.choice([0, 5001]))))
             tree[path] = replace(entry, owner=self.chance.choice(LOCAL_OWNERS))
@@ -62,7 +68,9 @@ class Author:
 
     def _change(self, commit: Commit) -> None:
         path, roll = self.chance.choice(PATHS + SHARED), self.chance.random()
-        if roll < 0.4:
+        if roll < 0.1 and path in commit.files and commit.files[path].kind == "file":
+            commit.files[path] = replace(commit.files[path], mode=self._mode(path))
+        elif roll < 0.4:
             commit.files[path] = self._entry(path, "published")
         elif roll < 0.6:
             commit.files.pop(path, None)

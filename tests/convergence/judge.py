@@ -16,10 +16,27 @@ class State:
 
     entry: Entry | None = None
     original: Entry | None = None  # which a managed file has replaced, and an override gives back
-    local: Entry | None = None  # the last one that was replaced: new versions keep its owner, and get no wider mode
+    local: Entry | None = None  # the last one that was replaced: new versions keep its owner and ACL, and its mode limits theirs
 
 
-def follow(path: str, state: State, last: Commit, commit: Commit, found: Entry | None) -> tuple[str, State]:
+def exact_mode(path: str, commit: Commit, local: Entry | None) -> int:
+    published = commit.files[path].mode
+    if not local or commit.files[path].kind == "link":
+        return published
+    mode = published & local.mode
+    if commit.owner(path, (-1, -1))[1] != -1 and published & ~mode & 0o070:
+        case = "public" if published & 0o007 else "ACL" if local.has_acl else "opened"
+        COVERAGE[f"mode for a named group: {case}"] += 1
+        mode |= published & 0o070 if case == "opened" else 0
+    for shift in 0, 3, 6:
+        if (published & ~mode) >> shift & 1:
+            case = "no override" if commit.word(path) != "override" else "added" if mode >> shift & 4 else "no reader"
+            COVERAGE[f"execute bit: {case}"] += 1
+            mode |= (case == "added") << shift
+    return mode
+
+
+def follow(path: str, state: State, last: Commit, commit: Commit) -> tuple[str, State]:
     """Returns the name of the case, and the state of path on a host that goes from last to commit."""
     word = commit.word(path)
     if path not in commit.files:
@@ -38,10 +55,9 @@ def follow(path: str, state: State, last: Commit, commit: Commit, found: Entry |
         case = "a takeover" if state.entry else "a new seed" if word == "seed" else "a new file"
         state = replace(state, original=state.entry, local=state.entry or state.local)
     wanted = commit.files[path]
-    is_narrowed = state.local and found and not found.mode & ~wanted.mode  # other tests have the exact limit
-    mode = found.mode if found and is_narrowed else wanted.mode
+    mode, has_acl = exact_mode(path, commit, state.local), bool(state.local and state.local.has_acl)
     owner = commit.owner(path, state.local.owner if state.local else ROOT)
-    return case, replace(state, entry=replace(wanted, mode=mode, owner=owner))
+    return case, replace(state, entry=replace(wanted, mode=mode, owner=owner, has_acl=has_acl))
 
 
 @dataclass
@@ -65,11 +81,11 @@ class Judge:
     def _judge_file(self, path: str, commit: Commit, found: Entry | None) -> Iterator[str]:
         outcomes = set()
         for state in self.states.get(path, {State()}):
-            case, outcome = follow(path, state, self.commit, commit, found)
+            case, outcome = follow(path, state, self.commit, commit)
             outcomes.add(outcome)
             if self.interrupted:
-                case, between = "a path after an interrupted commit", follow(path, state, self.commit, self.interrupted, found)[1]
-                outcomes.add(follow(path, between, self.interrupted, commit, found)[1])
+                case, between = "a path after an interrupted commit", follow(path, state, self.commit, self.interrupted)[1]
+                outcomes.add(follow(path, between, self.interrupted, commit)[1])
         COVERAGE[case] += 1
         self.states[path] = {outcome for outcome in outcomes if outcome.entry == found}
         if not self.states[path]:

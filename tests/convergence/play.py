@@ -1,6 +1,7 @@
 """Plays the history of one seed: commits, failed rollouts, undos and crashes."""
 import copy
 import json
+import os
 import random
 import shutil
 from collections.abc import Callable, Iterable, Iterator
@@ -77,10 +78,12 @@ class Play:
             write_entry(source / path, entry)
         if commit.rules:
             (source / ".concordfs-sync").write_text(self.chance.choice(["\n", "\r\n"]).join(map(str, commit.rules)))
+        for written in source.rglob("*"):  # so that --preserve finds only new modes
+            os.utime(written, (1, 1), follow_symlinks=False)
         paths = sorted(commit.files.keys() | self.commit.files.keys())
         changes = {path: commit.files.get(path) for path in paths if commit.files.get(path) != self.commit.files.get(path)}
         self.story.append(f"    publish {' '.join(options)} {changes}\n    rules {commit.rules}")
-        return int(json.loads(self.member.run("publish", source, "/app", "--json", *options, status=status).stdout)["revision"])
+        return int(json.loads(self.member.run("publish", source, "/app", "--preserve", "--json", *options, status=status).stdout)["revision"])
 
     def settle(self) -> None:
         """Waits until the running hosts have the present commit, and judges them."""

@@ -1,8 +1,13 @@
 """What a folder on a disk contains."""
 import os
 import stat
+import struct
 from dataclasses import dataclass
 from pathlib import Path
+
+ACL_NAME = "system.posix_acl_access"
+# One more user may do what the mask allows. A later chmod sets the entries of the owner, the mask and others.
+ACL = struct.pack("<I" + 5 * "HHi", 2, 1, 7, -1, 2, 7, 5002, 4, 7, -1, 16, 7, -1, 32, 7, -1)
 
 
 class Wrong(Exception):
@@ -15,9 +20,10 @@ class Entry:
     content: str  # of a link: its target
     mode: int
     owner: tuple[int, int] = (0, 0)
+    has_acl: bool = False
 
     def __repr__(self) -> str:
-        return f"<{self.kind} {self.mode:o} {self.owner[0]}:{self.owner[1]} {self.content!r}>"
+        return f"<{self.kind} {self.mode:o}{'+' * self.has_acl} {self.owner[0]}:{self.owner[1]} {self.content!r}>"
 
 
 Tree = dict[str, Entry]
@@ -35,7 +41,7 @@ def read_entry(path: Path) -> Entry:
         return Entry("folder", "", mode, owner)
     if stat.S_ISLNK(status.st_mode):
         return Entry("link", os.readlink(path), mode, owner)
-    return Entry("file", path.read_text(), mode, owner)
+    return Entry("file", path.read_text(), mode, owner, ACL_NAME in os.listxattr(path))
 
 
 def read_tree(top: Path) -> Tree:
@@ -53,6 +59,8 @@ def write_entry(path: Path, entry: Entry) -> None:
             new.mkdir()
         else:
             new.write_text(entry.content)
+        if entry.has_acl:
+            os.setxattr(new, ACL_NAME, ACL)
         new.chmod(entry.mode)
     os.lchown(new, *entry.owner)
     new.rename(path)
