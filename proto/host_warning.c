@@ -17,6 +17,10 @@ static const struct {
                                  NULL},
     [HOST_WARNING_UNREADABLE] = {"unreadable", "--render has taken read access away from ",
                                  "; if a service needs it, let the renderer run chmod"},
+    [HOST_WARNING_NO_ACCESS] = {"no_access", "the service may lack access to ",
+                                "; the host keeps it more private than it is published, or the "
+                                "owner in its rule cannot enter a folder; \"concordfs status\" "
+                                "there has the remedy"},
     [HOST_WARNING_EXPOSED] = {"exposed", "all users can read ",
                               ", although a folder above is private in the cluster; give a secret "
                               "mode 600, or else give that folder mode 755"},

@@ -67,6 +67,7 @@ static inline bool status_is_of_client(struct bytes text)
 #define STATUS_SYNCED_ID "directory id" /* these two are absent up to release 0.5 */
 #define STATUS_UP_TO_DATE "up to date"
 #define STATUS_SYNC_EXPOSED "exposure warning"
+#define STATUS_SYNC_LOCKOUT "access warning"
 #define STATUS_SYNC_COPIES "space warning"
 #define STATUS_SYNC_OUTSIDE "paths warning"
 #define STATUS_JOIN_IGNORED "join warning" /* of a client mount too */

@@ -208,6 +208,8 @@ void client_status_write_sync(const struct status_writer *to, const struct sync_
         write_taken(to, "warning", warning);
     if (state->exposure[0])
         status_write_text(to, STATUS_SYNC_EXPOSED, state->exposure);
+    if (state->lockout[0])
+        status_write_text(to, STATUS_SYNC_LOCKOUT, state->lockout);
     write_outside(to, &state->warnings);
     if (state->files.large_copies[0])
         status_write_text(to, STATUS_SYNC_COPIES, state->files.large_copies);

@@ -118,6 +118,7 @@ struct engine_state {
     kv_rev overflowed; /* the revision that is withheld because of a full disk, or 0 */
     struct installer_status files;
     char exposure[EXPOSURE_TEXT_SIZE]; /* exposure.warning */
+    char lockout[INSTALLER_WARNING_SIZE]; /* lockouts.warning */
     struct host_warnings warnings;     /* of the installed files */
     bool are_warnings_in_doubt;        /* --on-change has ended, and may have removed their cause */
 };

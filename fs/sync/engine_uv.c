@@ -111,8 +111,10 @@ static void update_warnings(struct engine *engine)
     struct engine_disk *disk = &engine->disk;
     struct buf unreadable = {0};
     installer_list_unreadable(disk->installer, &unreadable);
+    buf_append(&unreadable, buf_bytes(&disk->lockouts.rendered));
     warnings_set(&disk->warnings, HOST_WARNING_UNREADABLE, &unreadable);
     warnings_set(&disk->warnings, HOST_WARNING_EXPOSED, &disk->exposure.paths);
+    warnings_set(&disk->warnings, HOST_WARNING_NO_ACCESS, &disk->lockouts.ruled);
     warnings_conclude(&disk->warnings);
     engine->state.warnings = disk->warnings.list;
     buf_release(&unreadable);
@@ -168,6 +170,7 @@ void engine_end_task(struct engine *engine)
     if (engine->disk.installer) {
         engine->state.files = installer_status_get(engine->disk.installer);
         memcpy(engine->state.exposure, engine->disk.exposure.warning, EXPOSURE_TEXT_SIZE);
+        memcpy(engine->state.lockout, engine->disk.lockouts.warning, INSTALLER_WARNING_SIZE);
         engine->state.oldest_stored = engine->disk.accepted.oldest_stored;
         if (engine->task.leaves_garbage && engine->collect_ms == NEVER)
             engine->collect_ms = now_ms(engine) + COLLECT_DELAY_MS;

@@ -21,6 +21,7 @@
 #include "fs/sync/install_review.h"
 #include "fs/sync/install_stage.h"
 #include "fs/sync/install_strays.h"
+#include "fs/sync/lockouts.h"
 #include "fs/sync/trusted_path.h"
 
 static enum err_code create_data_folder(const char *path, struct err *err)
@@ -264,6 +265,10 @@ enum err_code installer_forecast(struct installer *installer, struct file_set *f
     enum err_code code = begin_plan(installer, files, NULL, &plan, err);
     if (plan.steps)
         forecast_plan(installer, &plan, is_prefix_private, visitor);
+    struct lockouts lockouts = {0};
+    if (!code)
+        lockouts_update(&lockouts, installer, files, &plan, NULL);
+    lockouts_release(&lockouts);
     end_plan(installer, &plan);
     return code;
 }

@@ -19,6 +19,7 @@ static const struct notice {
     {"advice", "", ""},
     {"warning", "", ""},
     {STATUS_SYNC_EXPOSED, "", ""},
+    {STATUS_SYNC_LOCKOUT, "", ""},
     {STATUS_SYNC_COPIES, "", ""},
     {STATUS_SYNC_OUTSIDE, "", ""},
     {STATUS_JOIN_IGNORED, "", ""},

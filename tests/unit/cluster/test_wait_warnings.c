@@ -83,7 +83,7 @@ static void different_warnings_are_bounded(void **state)
         if (i < 10)
             host_warnings_hide(&entries[i].report.warnings);
     }
-    assert_int_equal(format(REVISION), 11);
+    assert_int_equal(format(REVISION), 14);
     assert_holds(START "10 hosts with files outside the prefix of the credential have warnings\n");
     assert_holds(START "h99, h199, h299, h399, h499 and 5 more: all users can read \"shared\"");
     assert_holds(START "979 more hosts have this warning for other files");
@@ -120,7 +120,7 @@ static void the_longest_warning_of_each_kind_fits(void **state)
         assert_true(warn(0, kind, path, KV_PIN_BASE - 1, KV_PIN_BASE - 1));
     assert_false(warn(0, HOST_WARNING_OUTSIDE, path, 1, 1));
     entries[0].report.revision = KV_PIN_BASE - 1;
-    assert_int_equal(format(KV_PIN_BASE - 1), 4);
+    assert_int_equal(format(KV_PIN_BASE - 1), 5);
     assert_holds("\"...ää");
     assert_null(strchr((const char *)text.data, '\\'));
 }
