@@ -46,6 +46,8 @@ bool fates_plan(struct installer *installer, struct install_step *step,
                 const struct manifest_record *record)
 {
     step->fate = find_fate(installer, step, record);
+    step->is_resumed = installer->undos.is_return && step->entry && step->fate == FATE_PLAIN &&
+                       record && record->fate == FATE_SEED && record->ownership == OWNERSHIP_NONE;
     if (!file_version_has_content(&step->found.version))
         return false;
     if (step->fate == FATE_SEED && step->entry)
@@ -77,10 +79,12 @@ bool fates_record_seed(struct installer *installer, const struct install_step *s
     if (record && step->entry && manifest_record_is_seed(record))
         return false;
     record = sync_manifest_edit(manifest, step->path);
+    const struct file_owner earlier_owner = record->earlier_owner;
     if (!step->entry || step->original || !file_version_has_content(&record->installed))
         sync_manifest_set(manifest, record, step->entry ? OWNERSHIP_CLAIMED : OWNERSHIP_NONE,
                           FILE_VERSION_ABSENT);
     record->fate = FATE_SEED;
+    record->earlier_owner = earlier_owner; /* in case the release is taken back */
     sync_manifest_set_former_mode(manifest, record, 0);
     installer_append_path(&installer->kept_seeds, step->path);
     if (!step->entry)

@@ -58,7 +58,7 @@ uint32_t modes_choose_limit(const struct install_step *step, const struct manife
 {
     const struct file_version *found = &step->found.version;
     uint32_t limit = record ? record->mode_limit : 0777;
-    if (found->kind != TARGET_REGULAR || step->is_stray)
+    if (found->kind != TARGET_REGULAR || step->is_stray || step->is_resumed)
         return limit;
     if (!record || record->ownership == OWNERSHIP_NONE)
         return 0777 & found->mode;

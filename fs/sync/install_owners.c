@@ -35,7 +35,7 @@ bool owners_are_settled(const struct installer *installer, const struct manifest
 void owners_plan(const struct installer *installer, struct install_step *step,
                  const struct manifest_record *record)
 {
-    bool has_past = record && record->ownership >= OWNERSHIP_CLAIMED;
+    bool has_past = record && (record->ownership >= OWNERSHIP_CLAIMED || step->is_resumed);
     step->ruled_owner = ruled_owner_of(installer, step->entry);
     step->earlier_owner = has_past ? record->earlier_owner : FILE_OWNER_DEFAULT;
     step->owner = file_owner_or(installer->owner, step->ruled_owner);

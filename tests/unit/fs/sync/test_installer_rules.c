@@ -404,6 +404,31 @@ static void a_released_file_stays_and_blocks_no_return(void **state)
     shell("grep -q service data/originals/*");
 }
 
+static void a_return_of_a_released_file_keeps_its_earlier_owner_and_limit(void **state)
+{
+    (void)state;
+    need_root();
+    commit("f owner=8", "f=1:600");
+    commit("f seed", "");
+    return_to("f owner=8", "f=1:600");
+    commit(NULL, "f=2");
+    assert_dir("f=2");
+    assert_owners("f", "0:0");
+}
+
+static void no_old_copy_returns_after_a_failed_removal(void **state)
+{
+    (void)state;
+    shell("printf 0 >dir/f");
+    commit(NULL, "f=1");
+    commit(NULL, "");
+    commit("f override", "f=2");
+    fixture.failing_flush = 1;
+    assert_err(try_commit("f override", ""), NO_SPACE);
+    commit("f override", "");
+    assert_dir("");
+}
+
 static void with_delete_only_published_seeds_stay(void **state)
 {
     (void)state;
@@ -525,6 +550,8 @@ int main(void)
         TEST(a_seed_that_was_given_back_is_borrowed_again),
         TEST(an_undone_word_seed_leaves_no_original),
         TEST(a_released_file_stays_and_blocks_no_return),
+        TEST(a_return_of_a_released_file_keeps_its_earlier_owner_and_limit),
+        TEST(no_old_copy_returns_after_a_failed_removal),
         TEST(with_delete_only_published_seeds_stay),
         TEST(a_failed_installation_loses_no_owner_and_no_original),
         TEST(a_failed_return_to_a_seed_is_repeated),
