@@ -159,7 +159,8 @@ int attributes_read(int fd, struct file_access *ret)
     return S_ISREG(about.st_mode) ? get_attribute(fd, ACL_NAME, &ret->acl) : 0;
 }
 
-bool attributes_may_inherit_acl(int folder)
+/* Returns true unless folder certainly has no default ACL. */
+static bool may_inherit_acl(int folder)
 {
     int fd = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
@@ -167,6 +168,11 @@ bool attributes_may_inherit_acl(int folder)
     bool has_none = fgetxattr(fd, DEFAULT_ACL_NAME, NULL, 0) < 0 && !unless_unsupported(errno);
     close(fd);
     return !has_none;
+}
+
+bool attributes_acl_outlasts(const struct file_access *access, int folder)
+{
+    return access->acl.size && (access->granted || !may_inherit_acl(folder));
 }
 
 /* At the first write in a folder of a lower layer, overlayfs makes a copy with a new time of birth.

@@ -69,8 +69,9 @@ gid_t attributes_default_group(int folder);
 
 /* Reads the identity, owner and ACL. fd may be of O_PATH, unless it is of a regular file. */
 int attributes_read(int fd, struct file_access *ret) MUST_USE;
-/* Returns true unless folder, which may be of O_PATH, certainly has no default ACL. */
-bool attributes_may_inherit_acl(int folder);
+/* Returns true if a removed file had an ACL that it cannot have inherited from folder, which may be
+ * of O_PATH. */
+bool attributes_acl_outlasts(const struct file_access *access, int folder);
 /* ESTALE: fd has another identity. */
 int attributes_verify(int fd, uint64_t identity) MUST_USE;
 /* An empty acl removes what a file or folder has inherited. Set the mode afterwards. */

@@ -114,6 +114,13 @@ static void a_rule_neither_widens_nor_narrows_the_mask_of_an_acl(void **state)
     assert_dir("early=2:750");
     commit("* owner=:7", "early=2:750");
     assert_dir("early=2:640");
+    /* The ACL outlasts a removal, even if a crash has lost its outcome. */
+    fixture.race = "cp data/manifest intent";
+    commit(NULL, "");
+    shell("cp intent data/manifest");
+    restart();
+    commit(NULL, "early=3:640");
+    assert_true(getxattr("dir/early", "system.posix_acl_access", NULL, 0) > 0);
 }
 
 /* ---- owner= ---- */
