@@ -231,7 +231,8 @@ tests_unit_cluster_test_commands_LDADD = $(CLUSTER_LDADD)
 # The commands of README.md and of the guides in contrib/doc
 GUIDE_TESTS = tests/script/tour tests/script/tour-fleet tests/script/guide-maintenance tests/script/guide-deploy \
 	tests/script/guide-recovery tests/script/guide-security tests/script/guide-etcd tests/script/guide-monitoring \
-	tests/script/guide-import tests/script/guide-backup tests/script/guide-pages tests/script/guide-certificates
+	tests/script/guide-import tests/script/guide-backup tests/script/guide-pages tests/script/guide-certificates \
+	tests/script/guide-terminal
 dist_check_SCRIPTS += $(GUIDE_TESTS)
 TESTS += $(GUIDE_TESTS)
 EXTRA_DIST += tests/script/guide.sh tests/script/page.sh tests/script/guide-values.sed tests/script/check_links.py

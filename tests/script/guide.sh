@@ -14,6 +14,8 @@
 # lists, match any value of their form, except in a file that "cat" prints. A page shows the user as root, with the home
 # folder /root.
 #
+# Commands have no terminal, unless the test sets guide_runner=with_terminal.
+#
 # Commands after "$ " run in the shell of the test, in a new home folder. A command after "a$ " runs in a new shell on
 # host a. The Nth host has the addresses 10.0.0.N, 10.1.0.N and 10.2.0.N, and its own name, home folder, /mnt and
 # /var/lib. "ssh HOST COMMAND" works between hosts. Their network is not connected to that of the machine.

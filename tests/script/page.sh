@@ -2,7 +2,7 @@
 # run_page, as guide.sh describes it, for any fixture that has $work and "on HOST COMMAND".
 : "${work:?}"
 guide_user=$(id -un) guide_values=(-f "$SRCDIR/tests/script/guide-values.sed")
-command_count=0
+command_count=0 guide_runner=without_terminal
 declare -A guide_variables=()
 
 # These commands depend on a state that is reached asynchronously, and are safe to repeat. They are repeated until
@@ -50,6 +50,22 @@ run_on_host() { # HOST COMMAND
         on "$1" "${guide_variables[$1]-}$2"
     fi
 }
+without_terminal() { if [ -n "$1" ]; then run_on_host "$1" "$2"; else eval "$2"; fi; } # HOST COMMAND
+# Prints what the command leaves on the screen. It must run in this shell, to keep its folder and variables, so screen.py only
+# holds the terminal open. Nothing is typed there: a question fails when screen.py gives up.
+with_terminal() { # HOST COMMAND
+    local guide_fifo=$work/terminal guide_screen guide_tty guide_result
+    [ -p "$guide_fifo" ] || mkfifo "$guide_fifo"
+    # shellcheck disable=SC2016
+    python3 "$SRCDIR/tests/script/screen.py" --columns 200 sh -c 'tty >"$0"; cat "$0"' "$guide_fifo" &
+    guide_screen=$!
+    guide_tty=$(<"$guide_fifo")
+    TERM=xterm without_terminal "$@" <>"$guide_tty" >&0 2>&0
+    guide_result=$?
+    ! kill -0 "$guide_screen" || : >"$guide_fifo"
+    wait "$guide_screen"
+    return "$guide_result"
+}
 # The variables have a prefix because the commands of the page run in this shell and set their own.
 run_command() { # HOST COMMAND EXPECTED
     local guide_status guide_expected guide_deadline=$((SECONDS + WAIT_S))
@@ -59,7 +75,7 @@ run_command() { # HOST COMMAND EXPECTED
     while :; do
         # A new file: a background process of an earlier command may still write to the old one.
         rm -f "$work/out"
-        if [ -n "$1" ]; then run_on_host "$1" "$2"; else eval "$2"; fi >"$work/out" 2>&1 </dev/null 3<&-
+        "$guide_runner" "$1" "$2" >"$work/out" 2>&1 </dev/null 3<&-
         guide_status=$?
         if output_matches "$2" "$guide_expected" && [[ -n $guide_expected || $guide_status = 0 ]]; then return; fi
         if ! is_repeatable "$2" || [ "$SECONDS" -ge "$guide_deadline" ]; then break; fi
