@@ -131,6 +131,31 @@ int cmd_execute(const struct command *command, int argc, char **argv)
     return status == CMD_HELPED ? cmd_finish(command->name, CMD_OK) : status;
 }
 
+/* Returns the hint for a word that other programs have as a command, or NULL. */
+static const char *find_other_name(const char *word)
+{
+    static const char undo[] = " (\"concordfs undo PATH\" reverts the last change, and "
+                               "\"concordfs restore WHEN PATH\" returns to an earlier state)";
+    static const struct {
+        const char *word, *hint;
+    } names[] = {
+        {"init", " (the first \"concordfs mount DIR\" creates a cluster)"},
+        {"start", " (\"concordfs mount DIR\" starts a member, and \"concordfs serve\" one without "
+                  "a mount)"},
+        {"join", " (\"concordfs mount --join FILE DIR\" joins with the invitation in FILE)"},
+        {"invite", " (\"concordfs member invite\" invites a member, and \"concordfs host invite "
+                   "GROUP --prefix PREFIX\" a read-only host)"},
+        {"backup", " (\"concordfs snapshot save FILE\" saves a backup)"},
+        {"history", " (\"concordfs log PATH\" lists the changes)"},
+        {"rollback", undo},
+        {"revert", undo},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
+        if (strcmp(names[i].word, word) == 0)
+            return names[i].hint;
+    return NULL;
+}
+
 int cmd_run(const struct command *const *table, int argc, char **argv)
 {
     bool is_option = argv[0][0] == '-';
@@ -143,7 +168,9 @@ int cmd_run(const struct command *const *table, int argc, char **argv)
     }
     suggestion_consider(&suggestion, "--help");
     suggestion_consider(&suggestion, "--version");
-    const char *hint = suggestion_text(&suggestion);
+    const char *hint = find_other_name(argv[0]);
+    if (!hint)
+        hint = suggestion_text(&suggestion);
     terminal_print_line(stderr, "concordfs: unknown command: \"%.*s\"%s; \"concordfs --help\" lists them all",
                         (int)suggestion.typed.size, argv[0],
                         is_option && !*hint ? " (options follow the command)" : hint);

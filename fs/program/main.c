@@ -20,7 +20,11 @@ static const struct command *const commands[] = {&cmd_mount,       &cmd_umount, 
 static int print_help(void)
 {
     printf("usage: concordfs COMMAND [ARGUMENTS]\n\n"
-           "Replicated filesystem with a snapshot of every revision.\n");
+           "Replicated filesystem with a snapshot of every revision.\n\n"
+           "First steps:\n"
+           "  $ mkdir ~/cfg && concordfs mount ~/cfg   # create a cluster of one member\n"
+           "  $ echo hello > ~/cfg/note                # every change is a revision\n"
+           "  $ concordfs log ~/cfg                    # list the changes\n");
     cmd_list(commands);
     printf("\n\"concordfs help COMMAND\" or \"concordfs COMMAND --help\" describes one command.\n"
            "Manual pages: concordfs(8) for commands and options, concordfs(7) for the filesystem,\n"
