@@ -9,6 +9,7 @@
 #include "cluster/command/ambiguity.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/mount_path.h"
 #include "proto/base/limits.h"
 
 static const char help[] =
@@ -221,6 +222,8 @@ static int del_run(struct del *del)
     enum err_code code = client_open_at(&client, &del->flags.remote, &err);
     if (code == ERR_OK)
         code = del->end.size ? del_range(del, &client, &err) : del_call(del, &client, BYTES_EMPTY, &err);
+    if (code == ERR_OK && !del->deleted)
+        mount_path_warn(&client, "del", del->key);
     if (code == ERR_OK || del->deleted) {
         if (del->format == CMD_JSON)
             del_print_json(del);

@@ -3,6 +3,7 @@
 
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/mount_path.h"
 #include "cluster/command/revision_argument.h"
 
 static const char help[] =
@@ -130,6 +131,8 @@ static int get_run(struct get *get)
     get->pin_source = kv_is_pin(when.revision) ? when.source : 0;
     if (code == ERR_OK && status == CMD_OK)
         code = client_range(&client, &walk, &get->header, &err);
+    if (code == ERR_OK && status == CMD_OK && get->header.total == 0)
+        mount_path_warn(&client, "get", get->key);
     client_close(&client);
     if (status != CMD_OK)
         return status;

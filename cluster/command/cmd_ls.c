@@ -12,6 +12,7 @@
 
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/mount_path.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/table.h"
 #include "cluster/command/terminal.h"
@@ -329,6 +330,8 @@ static int ls_run(struct ls *ls)
     ls->revision = when.revision;
     if (code == ERR_OK && status == CMD_OK)
         code = ls_gather(ls, &err);
+    if (code == ERR_NOT_FOUND)
+        mount_path_warn(&ls->client, "ls", ls->key);
     client_close(&ls->client);
     if (status != CMD_OK)
         return status;

@@ -6,6 +6,7 @@
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/ambiguity.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/mount_path.h"
 #include "cluster/write/setting_units.h"
 #include "proto/base/limits.h"
 
@@ -147,8 +148,10 @@ static int put_run(struct put *put)
     enum err_code code = client_open_at(&client, &put->flags.remote, &err);
     if (code == ERR_OK)
         code = put_call(put, &client, &response, &err);
-    if (code == ERR_OK)
+    if (code == ERR_OK) {
+        mount_path_warn(&client, "put", put->key);
         put_print(put, &response);
+    }
     client_close(&client);
     return code == ERR_OK ? cmd_finish("put", CMD_OK) : cmd_fail("put", code, &err);
 }

@@ -16,6 +16,7 @@
 #include "cluster/command/child.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/mount_path.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/signals.h"
 #include "cluster/command/terminal.h"
@@ -397,7 +398,7 @@ static void explain_silence(struct watch *watch)
             terminal_print_line(stderr,
                                 "concordfs watch: waiting for revision %lld; the newest is %lld",
                                 (long long)watch->next_revision, (long long)response.revision);
-        if (response.result.range.count == 0)
+        if (response.result.range.count == 0 && !mount_path_warn(&client, "watch", watch->key))
             terminal_print_line(stderr,
                                 "concordfs watch: waiting for \"%.*s\", which does not exist now%s",
                                 (int)watch->key.size, (const char *)watch->key.data,

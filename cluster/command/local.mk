@@ -43,6 +43,7 @@ libcluster_a_SOURCES += \
 	cluster/command/flags.c cluster/command/flags.h \
 	cluster/command/load.c cluster/command/load.h \
 	cluster/command/location.c cluster/command/location.h \
+	cluster/command/mount_path.c cluster/command/mount_path.h \
 	cluster/command/options.c cluster/command/options.h \
 	cluster/command/pager.c cluster/command/pager.h \
 	cluster/command/admission_uv.c \

@@ -18,6 +18,27 @@ is "a name that was missing a moment ago" "$(cat "$mnt/new")" 1
 concordfs del /new >"$work/out"
 [ ! -e "$mnt/new" ] || wrong "a deleted key is still a file"
 
+# A path in the mount is still taken as a key, but the warning names the key of that file.
+suggests() { # KEY STATUS COMMAND..
+    meant=$1 wanted=$2
+    shift 2
+    ends "$wanted" concordfs "$@"
+    holds "the warning of $*" "$(cat "$work/err")" "did you mean \"$meant\"?"
+}
+suggests /file 3 get "$mnt/file"
+suggests /app/ 3 get --prefix "$mnt/app/"
+suggests / 3 ls "$mnt"
+suggests /file 3 del "$mnt/file"
+suggests /app/f 0 put "$mnt/app/f" 1
+is "the output of put, and its key" "$(cat "$work/out") $(cat "$mnt$mnt/app/f")" "OK 1"
+mkdir "$work/site" && echo 1 >"$work/site/f"
+suggests /site 0 publish "$work/site" "$mnt/site"
+ends 0 concordfs get "$mnt/app/f"
+is "warnings of a key that exists" "$(cat "$work/err")" ""
+ends 0 concordfs put "${mnt}2/f" 1
+is "warnings of a longer name" "$(cat "$work/err")" ""
+rm -r "${mnt:?}/$(echo "$mnt" | cut -d/ -f2)"
+
 # What a write in place could not save, because somebody else saved meanwhile, is kept for its owner.
 echo 0123456789 >"$mnt/lost"
 mkfifo "$work/pipe"

@@ -10,6 +10,7 @@
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/fleet/host_publishers.h"
 #include "cluster/command/fleet/rollout_admin.h"
+#include "cluster/command/mount_path.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
 #include "cluster/net/tls_context.h"
@@ -203,7 +204,8 @@ int cmd_host_invite(struct host_admin *admin)
                                 : store_invitation(admin, &record);
     if (code == ERR_OK) {
         print_invitation(&invitation, &record, search.has_open_clients);
-        warn_if_empty(admin, record.prefix);
+        if (!mount_path_warn(&admin->client, "host", record.prefix))
+            warn_if_empty(admin, record.prefix);
     }
     return host_admin_finish(admin, code);
 }

@@ -1,6 +1,7 @@
 #include "cluster/command/history/path_slips.h"
 
 #include "cluster/command/ambiguity.h"
+#include "cluster/command/mount_path.h"
 
 int path_slips_confirm(const struct invocation *invocation, char *const *paths, int count)
 {
@@ -53,6 +54,8 @@ int path_slips_check_key(struct invocation *invocation)
     struct history_scope odd = {HISTORY_TREE, find_odd_folder(location->scope.key)};
     struct err err = {0};
     bool exists = false;
+    if (!location->path)
+        mount_path_warn(&invocation->client, invocation->command, buf_bytes(&location->key));
     if (location->path || !odd.key.size)
         return CMD_OK;
     enum err_code code = has_entries(&invocation->client, odd, &exists, &err);

@@ -1,0 +1,17 @@
+/* Recognizes a path in the member's mount that a user has typed in place of a key.
+ *
+ * A remote server has no mount here, so no text is a path for its clients.
+ */
+#ifndef CLUSTER_COMMAND_MOUNT_PATH_H
+#define CLUSTER_COMMAND_MOUNT_PATH_H
+
+#include "cluster/client/client.h"
+
+/* Replaces ret by the key of typed, which is not empty, and is absolute, or relative to "~" or to
+ * the mount point. Returns false if it is no path in the mount of client's member. */
+bool mount_path_find_key(const struct client *client, struct bytes typed, struct buf *ret);
+/* Names the key that was probably meant on standard error, if key begins with the mount point of
+ * client's member. Returns true if it has. Such a key is valid, so the caller uses it as it is. */
+bool mount_path_warn(const struct client *client, const char *command, struct bytes key);
+
+#endif
