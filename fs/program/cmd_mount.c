@@ -23,6 +23,7 @@
 #include "fs/program/mountpoint.h"
 #include "fs/program/shown_owner.h"
 #include "fs/request/filesystem.h"
+#include "proto/base/mount_table.h"
 
 /* each waits for the patience; the keeper gives up earlier, unless there is progress */
 #define RESTART_TRIES 6
@@ -192,6 +193,23 @@ static void warn_of_dev_suid(const struct mount_options *options, const char *re
                 holds ? restriction : "dev_suid");
 }
 
+/* As with NFS, the source seems to select a folder. A client's invitation really does. */
+static void warn_of_source(const struct mount_arguments *arguments)
+{
+    const char *source = arguments->source;
+    if (!source || arguments->options.has_prefix ||
+        !bytes_starts_with(bytes_of_text(source), BYTES_LITERAL(MOUNT_SOURCE)))
+        return;
+    const char *folder = source + strlen(MOUNT_SOURCE);
+    folder += strspn(folder, "/");
+    if (folder[0])
+        terminal_print_line(stderr,
+                            "concordfs mount: warning: the source \"%s\" selects no folder, so the "
+                            "mount shows all files; for that folder only, add the option "
+                            "prefix=/%s%s and then unmount and mount again",
+                            source, folder, folder[strlen(folder) - 1] == '/' ? "" : "/");
+}
+
 static int start_first(struct mount_arguments *arguments)
 {
     struct plan plan = {0};
@@ -201,6 +219,8 @@ static int start_first(struct mount_arguments *arguments)
     warn_of_dev_suid(&arguments->options, "nodev", arguments->options.no_dev);
     arguments->foreground |= init_process_fork("mount");
     enum err_code code = make_plan(arguments, &plan, &err);
+    if (!code && !plan.is_client)
+        warn_of_source(arguments);
     if (code)
         status = supervisor_status(code, cmd_fail("mount", code, &err));
     else if (plan.is_restarted)

@@ -180,7 +180,7 @@ struct helper {
 
 static const char helper_help[] =
     "usage: mount.concordfs SOURCE DIR [-sfnv] [-o OPTION,...] [-t TYPE]\n\n"
-    "The helper of mount(8). SOURCE has no meaning.\n\n" OPTIONS_HELP;
+    "The helper of mount(8). SOURCE selects nothing; -o prefix=KEY/ does.\n\n" OPTIONS_HELP;
 
 static const struct option_row helper_rows[] = {
     {NULL, 'o', "OPTION,...", "see \"concordfs mount --help\"", OPTION_TEXT(struct helper, text)},
@@ -387,6 +387,7 @@ static int take_helper_operands(void *state, const struct command_line *line)
     }
     if (take_omitted_flags(&helper->arguments.options, line->words[1], &err) != ERR_OK)
         return cmd_usage("mount", "%s", err.text);
+    helper->arguments.source = line->words[0];
     return complete(&helper->arguments, line->words[1]);
 }
 

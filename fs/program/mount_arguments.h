@@ -10,6 +10,7 @@ struct mount_arguments {
     struct mount_options options;
     struct start_options start;    /* with those that -o gives */
     const char *directory;         /* NULL: there is nothing to mount */
+    const char *source;            /* of the helper; otherwise NULL */
     const char *remount;           /* the text of -o, if that asks for a remount */
     struct mount_options as_given; /* for options.as_given; it owns nothing */
     bool foreground;

@@ -47,4 +47,20 @@ network_up
 until [ "$(grep -c 'this host has the address' "$data/log")" = 2 ]; do sleep 0.1; done
 ends 0 "$program" health --timeout 1m --endpoints 192.0.2.1:2379
 ends 0 "$program" umount "$mnt"
+
+say "a source that names a folder does not select it"
+warnings_of() { # SOURCE OPTION
+    echo "$1 $mnt concordfs data=$data,$2 0 0" >"$work/fstab"
+    ends 0 from_fstab "$mnt"
+    warnings=$(grep 'warning: the source' "$work/err" || true)
+    ends 0 "$program" umount "$mnt"
+}
+for source in concordfs:/app/ concordfs:app; do
+    warnings_of $source nofail
+    holds "the warning of $source" "$warnings" "add the option prefix=/app/ "
+done
+warnings_of concordfs:/app/ prefix=/app/
+is "warnings with the option" "$warnings" ""
+warnings_of concordfs:/ nofail
+is "warnings of the usual source" "$warnings" ""
 finish
