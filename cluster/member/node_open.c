@@ -185,6 +185,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                                        .compaction = &node->compaction,
                                        .space = &node->space};
     node->transport = (struct transport){.common = common,
+                                         .prober = &node->prober,
                                          .proposer = &node->proposer,
                                          .pending = &node->pending,
                                          .writer = &node->writer,

@@ -16,6 +16,12 @@ enum {
 #define PERIOD_NS (500 * NS_PER_MS)
 #define PING_PERIOD_NS (5 * NS_PER_S)
 
+/* A start, a change of the encryption and a first transfer make a few connections too. */
+#define RECONNECTS_TO_WARN 5
+#define RECONNECTS_SAME_NS (1 * NS_PER_S)   /* both directions and channels count as one */
+#define RECONNECTS_QUIET_NS (60 * NS_PER_S) /* ends a series */
+#define RECONNECTS_WARNING_PERIOD_NS (600 * NS_PER_S)
+
 /* ---- where they are ---- */
 
 enum err_code prober_check_hints(const struct prober *prober, const struct membership_member *hints,
@@ -137,6 +143,44 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
         on_ping(common, from, bytes);
     else if (kind == KIND_PONG && bytes.size == 8)
         on_pong(prober, from, (int64_t)get_le64(bytes.data));
+}
+
+/* ---- connections that do not last ---- */
+
+void prober_note_hello(struct prober *prober, raft_id id)
+{
+    prober->reconnects.is_pending |= id == prober->reconnects.leader;
+}
+
+static void count_reconnect(struct prober *prober, int64_t now)
+{
+    struct reconnects *series = &prober->reconnects;
+    if (!series->count || now - series->last_ns > RECONNECTS_QUIET_NS) {
+        series->count = 0;
+        series->first_ns = now;
+    } else if (now - series->last_ns < RECONNECTS_SAME_NS) {
+        return;
+    }
+    series->last_ns = now;
+    if (++series->count < RECONNECTS_TO_WARN || now < prober->next_reconnects_warning_ns)
+        return;
+    prober->next_reconnects_warning_ns = now + RECONNECTS_WARNING_PERIOD_NS;
+    common_say(prober->common, LOG_LEVEL_WARNING,
+               "reconnected to the leader %s %u times in %" PRId64
+               " s; check the network between the two hosts, and lower their MTU if it loses only "
+               "large packets",
+               common_name_of(prober->common, series->leader), series->count,
+               (now - series->first_ns) / NS_PER_S);
+}
+
+void prober_note_leader(struct prober *prober, raft_id leader)
+{
+    raft_term term = raft_current_term(prober->common->raft);
+    if (term != prober->reconnects.term)
+        prober->reconnects = (struct reconnects){.term = term, .leader = leader};
+    if (prober->reconnects.is_pending)
+        count_reconnect(prober, common_now(prober->common));
+    prober->reconnects.is_pending = false;
 }
 
 /* ---- the log ---- */

@@ -7,6 +7,7 @@
 #include "cluster/member/forming.h"
 #include "cluster/member/kv/read_grants.h"
 #include "cluster/member/kv/retries.h"
+#include "cluster/member/prober.h"
 #include "cluster/member/removal.h"
 #include "cluster/member/ticks.h"
 #include "cluster/member/trust.h"
@@ -128,6 +129,7 @@ static void step(struct transport *transport, const struct raft_message *message
     if (!is_from_leader(transport, message))
         return;
     transport->led_ns = common_now(common);
+    prober_note_leader(transport->prober, message->from);
     raft_index commit = message->type == RAFT_MSG_HEARTBEAT ? message->index : message->commit;
     if (commit > transport->leader_commit)
         transport->leader_commit = commit;
@@ -176,6 +178,7 @@ static void on_frame(void *context, raft_id from, uint32_t kind, struct bytes by
 static enum err_code on_hello(void *context, raft_id from, uint64_t generation, struct err *err)
 {
     struct transport *transport = context;
+    prober_note_hello(transport->prober, from);
     return forming_hello(transport->forming, from, generation, err);
 }
 

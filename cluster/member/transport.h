@@ -23,6 +23,7 @@
 
 struct asks;
 struct forming;
+struct prober;
 struct read_grants;
 struct recovery_notifier;
 struct removal;
@@ -40,6 +41,7 @@ struct transport {
     struct transfer *transfer; /* this part and the following get the peers' events for them */
     struct asks *asks;
     struct forming *forming;
+    struct prober *prober;
     struct read_grants *read_grants;
     struct removal *removal;
     struct retries *retries;

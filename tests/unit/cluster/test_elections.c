@@ -93,6 +93,46 @@ static void a_late_confirmation_does_not_end_a_working_connection(void **state)
     assert_true(has_caught_up(returning));
 }
 
+static size_t reconnect_warnings;
+
+static void count_warning(void *context, enum log_level level, const char *line)
+{
+    (void)context;
+    reconnect_warnings += level == LOG_LEVEL_WARNING && strstr(line, "reconnected to the leader");
+}
+
+static void reset_repeatedly(const struct sim_host *host, int count, int64_t period_ns)
+{
+    for (int i = 0; i < count; i++) {
+        sim_net_reset(net, host->number, await_leader()->number);
+        run_for(period_ns);
+    }
+}
+
+static void only_frequent_reconnects_to_one_leader_are_logged(void **state)
+{
+    (void)state;
+    struct sim_host *host = follower(1), *restarted = follower(0);
+    host->node->common.say = count_warning;
+    for (int i = 0; i < 20; i++) {
+        restarted = await_leader() == host ? restarted : await_leader();
+        crash(restarted);
+        run_for(NS_PER_S);
+        start(restarted);
+        run_for(2 * NS_PER_S);
+    }
+    assert_int_equal(reconnect_warnings, 0);
+
+    host = follower(1);
+    host->node->common.say = count_warning;
+    reset_repeatedly(host, 6, 70 * NS_PER_S);
+    assert_int_equal(reconnect_warnings, 0);
+    reset_repeatedly(host, 100, 3 * NS_PER_S);
+    assert_int_equal(reconnect_warnings, 1);
+    reset_repeatedly(host, 120, 3 * NS_PER_S);
+    assert_int_equal(reconnect_warnings, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -100,6 +140,7 @@ int main(void)
         CLUSTER_TEST(a_reset_by_the_leader_begins_a_campaign),
         CLUSTER_TEST(a_vote_cancels_the_early_campaign),
         CLUSTER_TEST(a_late_confirmation_does_not_end_a_working_connection),
+        CLUSTER_TEST(only_frequent_reconnects_to_one_leader_are_logged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
