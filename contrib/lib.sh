@@ -4,7 +4,7 @@
 #   say TEXT       one line of progress
 #   die TEXT       one line on stderr, exit 1
 #   need PACKAGE.. installs the Debian packages that are missing, and nothing when none is; of A|B, the first
-#                  that apt knows. On other systems, names the packages
+#                  that apt knows. Waits for another apt. On other systems, names the packages
 #   debian_mirror  prints the address of the Debian mirror that apt uses here
 #   generate FOLDER  autoreconf, with its output in FOLDER; skipped if GENERATED is the source folder
 #   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER; CFLAGS or else $default_cflags
@@ -45,6 +45,29 @@ as_root() {
     else
         die "must be root, or have sudo, to run: $*"
     fi
+}
+
+# Runs apt-get as root, and waits while another apt has a lock, as at the first boot of a cloud machine. The option
+# DPkg::Lock::Timeout would not do: it covers neither the package lists nor the downloads.
+apt_wait_left_s=1200
+run_apt() { # ARGUMENT..
+    as_root true || return # its error must not end in the file
+    apt_errors=$(mktemp) apt_lock=
+    while :; do
+        apt_status=0
+        as_root env LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get -qq "$@" >/dev/null 2>"$apt_errors" || apt_status=$?
+        grep -q '^E: Could not get lock' "$apt_errors" || break
+        [ $apt_wait_left_s -gt 0 ] || break
+        if [ -z "$apt_lock" ]; then
+            apt_lock=$(sed -n 's/^E: Could not get lock //p' "$apt_errors")
+            say "waiting up to $(((apt_wait_left_s + 59) / 60)) min for another apt to release $apt_lock"
+        fi
+        sleep 2
+        apt_wait_left_s=$((apt_wait_left_s - 2))
+    done
+    cat "$apt_errors" >&2
+    rm "$apt_errors"
+    return "$apt_status"
 }
 
 is_installed() {
@@ -147,15 +170,14 @@ need() {
     fi
     find_missing "$@"
     [ -n "$missing" ] || return 0
-    as_root apt-get -qq update || say "the package lists could not be updated; trying with the old ones"
+    run_apt update || say "the package lists could not be updated; trying with the old ones"
     find_missing "$@"
     say "installing$missing"
     installed=true
     find_new_services
     [ -z "$services" ] || forbid_services
     # shellcheck disable=SC2086
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends \
-        -o Dpkg::Use-Pty=0 install $missing >/dev/null || installed=false
+    run_apt -y --no-install-recommends -o Dpkg::Use-Pty=0 install $missing || installed=false
     [ -z "$services" ] || disable_services
     $installed || die "could not install:$missing"
 }
@@ -165,7 +187,7 @@ list_debian_mirrors() {
     apt-get indextargets --format '$(REPO_URI)' 'Component: main' 'Label: Debian'
 }
 debian_mirror() {
-    [ -n "$(list_debian_mirrors)" ] || as_root apt-get -qq update >&2
+    [ -n "$(list_debian_mirrors)" ] || run_apt update >&2
     list_debian_mirrors | head -n 1 | grep . || die "apt has no source for Debian"
 }
 

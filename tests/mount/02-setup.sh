@@ -60,6 +60,28 @@ printf '#!/bin/sh\necho "$FIELD"\n' >"$work/bin/apt-cache"
 chmod +x "$work/bin/apt-cache"
 is "missing packages" "$(packages_with Filename:),$(packages_with '')" libllhttp-dev,
 
+say "another apt is waited for, but no other failure is repeated"
+# Each line of apt-errors fails one call; an empty line lets it succeed.
+cat >"$work/bin/apt-get" <<'END'
+#!/bin/sh
+error=$(head -n 1 "$ERRORS")
+sed -i 1d "$ERRORS"
+[ -z "$error" ] || { echo "E: $error" >&2; exit 100; }
+END
+chmod +x "$work/bin/apt-get"
+need_after() { # SECONDS ERROR..
+    (shift && printf '%s\n' "$@") >"$work/apt-errors"
+    ERRORS=$work/apt-errors PATH=$work/bin:$PATH sh -c '. "$0"; apt_wait_left_s=$1; sleep() { :; }
+        system_family() { echo debian; }; is_installed() { false; }; need some' "$work/top/contrib/lib.sh" "$1"
+}
+lock="Could not get lock"
+ends 0 need_after 60 "$lock lists" "$lock lists" "" "$lock dpkg"
+is "what is waited for" "$(sed -n 's/^== waiting .* //p' "$work/out" | xargs)" "lists dpkg"
+is "errors after the wait" "$(cat "$work/err")" ""
+fails_with "E: $lock still" need_after 2 "" "$lock dpkg" "$lock still"
+fails_with "E: Unable to locate" need_after 60 "" "Unable to locate package"
+rm "$work/bin/apt-get"
+
 say "a build that fails shows the error"
 printf 'all:\n\t@echo "a.c:1: error: planted"; false\n' >"$work/top/build/Makefile"
 fails_with "error: planted" sudo_run 1234
