@@ -217,9 +217,8 @@ static int rejoin_main(void *state, struct command_line *line)
     struct choices *choices = state;
     struct err err = {0};
     if (!line->count && flags_has_terminal())
-        return cmd_usage(
-            "rejoin",
-            "an invitation is needed: pipe \"concordfs member invite\" into this command");
+        return cmd_usage("rejoin", "an invitation is needed: pipe \"ssh MEMBER concordfs member "
+                                   "invite\" into this command");
     choices->given.join = line->count ? line->words[0] : "-";
     enum err_code code = rejoin(choices->data, &choices->given, &err);
     return code ? cmd_fail("rejoin", code, &err) : cmd_finish("rejoin", CMD_OK);

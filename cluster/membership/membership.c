@@ -123,9 +123,9 @@ static enum err_code check_taken(const struct membership *membership, const stru
         if (record->name[0] && strcmp(other->name, record->name) == 0)
             return err_set(err, ERR_EXISTS,
                            "the name \"%s\" is in use by member %016" PRIx64
-                           ": remove that one first, as \"member invite --replace\" does, or "
-                           "choose another name",
-                           record->name, other->id);
+                           ": to remove that one, join with the invitation of \"concordfs member "
+                           "invite --replace %s\"; or choose another name",
+                           record->name, other->id, record->name);
         if (record->address[0] && other != swapped && strcmp(other->address, record->address) == 0)
             return err_set(err, ERR_EXISTS,
                            "the address \"%s\" is in use by member \"%s\" (%016" PRIx64

@@ -440,7 +440,7 @@ static void report_silent_stranger(const struct connection *connection)
              "%sa member of another cluster expects another key at this address. If this one was "
              "restored or recovered, stop that member. Only if that cluster is in use, stop this "
              "member and run \"concordfs rejoin\" with an invitation from \"concordfs member "
-             "invite --replace\"",
+             "invite --replace NAME\"",
              is_older ? "a joining host needs a newer concordfs, or " : "");
     handler->stranger(handler->context, net_address(peers->options.net, connection->stream),
                       PEER_REFUSED_KEY, text);

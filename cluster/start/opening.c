@@ -203,9 +203,11 @@ static enum err_code refuse_log(const struct opening *opening, struct err *err)
     if (!opening->start.listen[0])
         return err_wrap(err, ERR_CORRUPT, "open the log in \"%s\" (\"concordfs wal dump %s\" shows "
                         "where the damage begins)", folder, folder);
-    return err_wrap(err, ERR_CORRUPT, "open the log in \"%s\" (this member cannot safely vote again: run "
-                    "\"concordfs member remove %s\" on another host, then \"concordfs rejoin\" here)",
-                    folder, opening->options.folder->identity.name);
+    return err_wrap(
+        err, ERR_CORRUPT,
+        "open the log in \"%s\" (this member cannot safely vote again: run "
+        "\"ssh MEMBER concordfs member invite --replace %s | concordfs rejoin --data %s\")",
+        folder, opening->options.folder->identity.name, folder);
 }
 
 static enum err_code open_wal(struct opening *opening, bool create, struct wal **ret,

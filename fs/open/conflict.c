@@ -481,7 +481,8 @@ static void say_kept(const struct keeping *keeping, enum err_code code)
     const char *key = (const char *)conflict->key.data;
     if (code == ERR_OK)
         say(fs, LOG_LEVEL_WARNING,
-            mem_xformat("\"%.*s\" was not saved: %s. Its content is kept as \"%s\"; \"concordfs conflicts\" restores it",
+            mem_xformat("\"%.*s\" was not saved: %s. Its content is kept as \"%s\"; "
+                        "\"concordfs conflicts restore NAME\" restores it",
                         size, key, keeping->reason, conflict->name));
     else
         say(fs, LOG_LEVEL_ERROR, mem_xformat("\"%.*s\" was not saved: %s. %s: %s", size, key, keeping->reason,
