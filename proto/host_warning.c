@@ -12,8 +12,8 @@ static const struct {
                              NULL},
     [HOST_WARNING_INVITATION] = {"invitation_ignored",
                                  "--join is ignored: the invitation is for another prefix, and the "
-                                 "host still follows its old one; to change the prefix, start the "
-                                 "client with a new data folder",
+                                 "host still follows its old one; to change the prefix, stop the "
+                                 "client, move its data folder away, and repeat the --join",
                                  NULL},
     [HOST_WARNING_UNREADABLE] = {"unreadable", "--render has taken read access away from ",
                                  "; if a service needs it, let the renderer run chmod"},

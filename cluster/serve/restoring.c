@@ -76,7 +76,9 @@ enum err_code restoring_run_from(const struct restoring_source *source, const ch
         code = datadir_open(&folder, data_path, err);
     if (!code && folder.has_identity)
         code = err_set(err, ERR_EXISTS,
-                       "\"%s\" has the data of member \"%s\"; name a new folder with --data",
+                       "\"%s\" has the data of member \"%s\". To replace that member, move the "
+                       "contents of that folder away first. To keep it, name a new folder with "
+                       "--data, here and at every start",
                        folder.path, folder.identity.name);
     if (!code)
         code = remains_check(&folder, err);

@@ -212,8 +212,9 @@ enum err_code client_core_choose_prefix(struct client_core *self, struct bytes c
         return ERR_OK;
     return err_set(err, ERR_INVALID,
                    "the copy in \"%s\" has the prefix \"%s\", not \"%s\": correct -o prefix=, or "
-                   "remove that folder",
-                   self->folder.path, self->prefix, options->fs.prefix);
+                   "move that folder away%s",
+                   self->folder.path, self->prefix, options->fs.prefix,
+                   options->endpoints ? "" : " and --join with an invitation for the new prefix");
 }
 
 void client_core_commit(struct client_core *self)
@@ -248,7 +249,8 @@ static void end_adoption(struct client_core *self)
 
 static void warn_of_invitation(struct client_core *self, struct bytes prefix)
 {
-    char *text = client_status_invitation_warning(prefix), *line = mem_xformat("warning: %s", text);
+    char *text = client_status_invitation_warning(prefix, self->folder.path);
+    char *line = mem_xformat("warning: %s", text);
     self->has_warned_of_invitation = true;
     if (self->daemon.ready_fd >= 0)
         daemon_announce(&self->daemon, line);

@@ -115,12 +115,12 @@ static void write_commands(const struct status_writer *to, const struct client_s
         write_command(to, HOOK_PROBE, &hook);
 }
 
-char *client_status_invitation_warning(struct bytes prefix)
+char *client_status_invitation_warning(struct bytes prefix, const char *data)
 {
     return mem_xformat("--join is ignored: the invitation is for another prefix, and this host "
-                       "still follows \"%.*s\"; to change the prefix, start the client with a new "
-                       "data folder",
-                       (int)prefix.size, prefix.size ? (const char *)prefix.data : "");
+                       "still follows \"%.*s\"; to change the prefix, stop the client, move "
+                       "\"%s\" away, and repeat the --join",
+                       (int)prefix.size, prefix.size ? (const char *)prefix.data : "", data);
 }
 
 void client_status_write(const struct status_writer *to, const struct client_status *status)
@@ -144,7 +144,8 @@ void client_status_write(const struct status_writer *to, const struct client_sta
     if (status->problem)
         status_write_text(to, "alarm", status->problem);
     if (status->ignores_invitation)
-        write_taken(to, STATUS_JOIN_IGNORED, client_status_invitation_warning(state.source.prefix));
+        write_taken(to, STATUS_JOIN_IGNORED,
+                    client_status_invitation_warning(state.source.prefix, status->data_path));
     write_commands(to, status);
     if (state.problem)
         status_write_text(to, "last error", state.problem);

@@ -28,9 +28,9 @@ struct client_status {
 };
 
 void client_status_write(const struct status_writer *to, const struct client_status *status);
-/* Returns the warning of a host that ignores its invitation, and follows prefix. The caller frees
- * it. */
-char *client_status_invitation_warning(struct bytes prefix);
+/* Returns the warning of a host that ignores its invitation, and follows prefix with the data
+ * folder data. The caller frees it. */
+char *client_status_invitation_warning(struct bytes prefix, const char *data);
 /* Returns a warning if files are unreadable, or if a PATH or the whole prefix matches no file, as
  * after a typing mistake. Otherwise returns NULL. The caller frees it. */
 char *client_status_sync_warning(const struct engine_state *state);

@@ -67,8 +67,7 @@ static enum err_code check_client_options(const struct mount_arguments *argument
         return err_set(err, ERR_INVALID, "%s is for members, not for client mounts", option);
     return err_set(err, ERR_INVALID,
                    "%s is for members, but \"%s\" has the data of a client mount: leave the option "
-                   "out, remove that folder, or "
-                   "name another with --data",
+                   "out, or stop that client and move that folder away",
                    option, plan->data_path);
 }
 
