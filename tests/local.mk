@@ -144,7 +144,7 @@ LONG_TESTS = \
 	tests/script/sync-engine tests/script/sync-fleet tests/script/guide-sync tests/mount/92-client-check.sh \
 	tests/script/certificates tests/script/guide-certificates tests/script/outage tests/script/host-warnings \
 	tests/script/trust tests/mount/69-disks.sh tests/soak/check.sh tests/mount/63-like-ext4.sh \
-	tests/convergence/check.sh \
+	tests/convergence/check.sh tests/script/advice-members \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \
 	tests/mount/44-listing.sh tests/script/publish tests/mount/92-client-faults.sh \
 	tests/script/hosts tests/mount/72-founding.sh tests/script/guide-recovery tests/script/guide-backup tests/mount/15-rename-folder.sh \

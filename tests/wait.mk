@@ -7,6 +7,10 @@ TESTS += tests/script/rollout-advice
 .PHONY: advice-check
 advice-check: concordfs
 	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/rollout-advice
+	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/advice-members
+
+dist_check_SCRIPTS += tests/script/advice-members
+TESTS += tests/script/advice-members
 
 UNIT += tests/unit/cluster/test_standing
 tests_unit_cluster_test_standing_CFLAGS = $(UNIT_CFLAGS)
