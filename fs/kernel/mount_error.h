@@ -20,5 +20,8 @@ void mount_error_begin(struct mount_error *capture);
  * otherwise ERR_INVALID, with the reason in err. */
 enum err_code mount_error_end(struct mount_error *capture, bool is_mounted, const char *mountpoint,
                               struct err *err) MUST_USE;
+/* Checks for /dev/fuse, and for fusermount3 if this process needs it. Returns ERR_INVALID with the
+ * text that mount_error_end would give. A mount can still fail after ERR_OK. */
+enum err_code mount_error_predict(const char *mountpoint, struct err *err) MUST_USE;
 
 #endif

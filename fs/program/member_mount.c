@@ -8,6 +8,7 @@
 #include "cluster/fleet/reports.h"
 #include "cluster/platform/founding.h"
 #include "cluster/serve/loop_uv.h"
+#include "fs/kernel/mount_error.h"
 #include "fs/program/covered.h"
 #include "fs/program/mount.h"
 #include "fs/program/successor.h"
@@ -228,6 +229,10 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
         keep_unstored_options(&arguments->start, arguments->handover, &paths);
     else if (code == ERR_OK)
         code = daemon_try_folder(&self.daemon, data_path, claimed, &arguments->start, &err);
+    /* A cluster that a failed mount has founded would block a later join. */
+    if (code == ERR_OK && is_first && !arguments->start.join &&
+        !datadir_may_have_identity(data_path))
+        code = mount_error_predict(mountpoint, &err);
     int status = code == ERR_OK ? mount_run(&self.mount, run, &self)
                                 : supervisor_status(code, cmd_fail("mount", code, &err));
     anchor_close(self.daemon.data);
