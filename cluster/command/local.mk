@@ -33,6 +33,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_wal.c \
 	cluster/command/cmd_watch.c \
 	cluster/command/ambiguity.c cluster/command/ambiguity.h \
+	cluster/command/lost_watches.c cluster/command/lost_watches.h \
 	cluster/command/completion.c cluster/command/completion.h \
 	cluster/command/daemon.c cluster/command/daemon.h \
 	cluster/command/log_file.c cluster/command/log_file.h \

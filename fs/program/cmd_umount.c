@@ -8,6 +8,7 @@
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
+#include "cluster/command/lost_watches.h"
 #include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/datadir.h"
@@ -46,6 +47,19 @@ static void warn_of_running_member(const char *data)
     buf_release(&word);
 }
 
+/* After "umount -l", a client keeps its data folder for as long as a file is open, so no new mount
+ * can fill the empty folder. A member is not stopped that way, because it may have open writers. */
+static void advise_stop(const char *directory, struct err *err)
+{
+    struct buf word = {0};
+    terminal_shell_word(directory, &word);
+    err_set(err, ERR_BUSY,
+            "the mount is in use; to end it anyway, run \"concordfs stop%.*s\". Programs that have "
+            "something open there need a restart after the next mount",
+            (int)word.size, (const char *)word.data);
+    buf_release(&word);
+}
+
 /* Detaches a mount whose daemon does not respond. It removes final slashes from the path, because
  * with them the kernel would wait for that daemon to resolve it. */
 static enum err_code detach_frozen(const char *directory, char **ret_text, struct err *err)
@@ -79,12 +93,18 @@ static int umount_main(void *state, struct command_line *line)
      * member. */
     enum err_code code = bounded_check_mount(line->words[0], &err);
     char *data = code == ERR_OK ? data_of(line->words[0]) : NULL;
+    char *watching = data ? lost_watches_find(data) : NULL;
     if (code == ERR_OK)
         code = mountpoint_unmount(line->words[0], lazy, &err);
     else if (lazy)
         code = bounded_call(detach_frozen, line->words[0], 0, NULL, &err);
     if (code == ERR_OK && data && !wait_until_free(data) && !lazy)
         warn_of_running_member(data);
+    else if (code == ERR_OK)
+        lost_watches_warn("umount", watching);
+    if (code == ERR_BUSY && data && datadir_is_of_client(data))
+        advise_stop(line->words[0], &err);
+    free(watching);
     free(data);
     return code == ERR_OK ? CMD_OK : cmd_fail("umount", code, &err);
 }

@@ -11,6 +11,7 @@
 #include "cluster/command/report.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/lost_watches.h"
 #include "cluster/command/summary/summary.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
@@ -174,8 +175,12 @@ static int stop(void *state, struct command_line *line)
     struct err err = {0};
     (void)line;
     enum err_code code = client_find(place, &folder, &err);
+    char *watching = code == ERR_OK ? lost_watches_find(folder) : NULL;
     if (code == ERR_OK)
         code = ask_stop(folder, &err);
+    if (code == ERR_OK)
+        lost_watches_warn("stop", watching);
+    free(watching);
     if (code == ERR_OK)
         code = wait_for_lock(folder, &err);
     free(folder);
