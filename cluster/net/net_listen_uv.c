@@ -304,6 +304,12 @@ enum err_code net_listener_open(struct net *net, const char *address,
     int error = unresolved ? unresolved : take_places(listener, places, count);
     if (error && !(own->options.say_waiting && (unresolved || error == UV_EADDRNOTAVAIL))) {
         free(listener);
+        if (error == UV_EADDRNOTAVAIL)
+            return err_set(err, ERR_IO,
+                           "cannot listen on \"%s\": %s; listen on an address that this host has. "
+                           "Behind NAT, name the public one with --advertise (for other ports, "
+                           "--advertise-hosts or --advertise-client)",
+                           address, uv_strerror(error));
         return err_set(err, ERR_IO, "cannot listen on \"%s\": %s%s", address, unresolved ? "the name does not resolve: " : "",
                        uv_strerror(error));
     }

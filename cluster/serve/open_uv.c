@@ -11,6 +11,7 @@
 
 #include "cluster/fleet/reports.h"
 #include "cluster/platform/founding.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/platform/remains.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
@@ -70,6 +71,22 @@ static enum err_code begin(struct member *member, const struct member_options *o
                                                .context = member,
                                                .asked = opening_asked,
                                            }, err);
+}
+
+/* The cluster stores the address of a member that it admits, so a wrong one must fail first. A host
+ * name is left out, because its warnings would appear twice. */
+static enum err_code try_listen(struct member *member, const char *address, struct err *err)
+{
+    struct net_address parsed;
+    union net_sockaddr number;
+    if (net_address_parse(address, &parsed, NULL) != ERR_OK ||
+        !net_address_number(&parsed, &number))
+        return ERR_OK;
+    struct net_listener *listener = NULL;
+    enum err_code code =
+        net_listen(member->tcp, address, &(struct net_acceptor){0}, &listener, err);
+    net_listener_close(member->tcp, listener);
+    return code;
 }
 
 static void ask(struct member *member)
@@ -348,6 +365,8 @@ enum err_code open_member(struct member *member, const struct member_options *op
     struct access_options access = start_access(start);
     access.clock = clock_system();
     code = access_new(&member->access, &access, err);
+    if (code == ERR_OK && start->kind == START_JOIN)
+        code = try_listen(member, start->listen, err);
     if (code != ERR_OK)
         return code;
     ask(member);

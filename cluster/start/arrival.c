@@ -112,16 +112,21 @@ static void tell_progress(struct arrival *arrival, int64_t now)
     arrival->options.progress(arrival->options.context, line);
 }
 
-/* The request to join used an outgoing connection, but the data comes over one that the leader opens. */
+/* The request to join used an outgoing connection, but the data comes over one that the leader
+ * opens. Until then, this member cannot report that its address has changed. */
 static void warn_if_unreached(struct arrival *arrival, int64_t now)
 {
     const struct raft *raft = node_raft(arrival->options.node);
     bool is_unreached = !arrival->began_as_voter && raft_leader(raft) == RAFT_NOBODY && raft_applied(raft) == 0;
     if (!is_unreached || arrival->has_warned_of_port || now < arrival->began_ns + UNREACHED_NS || !arrival->options.announce)
         return;
-    char line[ERR_TEXT_SIZE + MEMBER_ADDRESS_SIZE];
-    snprintf(line, sizeof line, "warning: still waiting for the leader to connect to %s: check that firewalls allow this TCP port, "
-             "and that the other members run and can reach this address", arrival->options.address);
+    char line[ERR_TEXT_SIZE + MEMBER_NAME_SIZE + 2 * MEMBER_ADDRESS_SIZE];
+    snprintf(line, sizeof line,
+             "warning: still waiting for the leader to connect to %s: check that firewalls allow "
+             "this TCP port, and that the other members run and can reach this address. If this "
+             "host first joined with another address, run \"concordfs member update %s %s\" on "
+             "one of them",
+             arrival->options.address, arrival->options.name, arrival->options.address);
     arrival->has_warned_of_port = true;
     arrival->options.announce(arrival->options.context, line);
 }
