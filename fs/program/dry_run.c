@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "cluster/command/history/patch.h"
@@ -26,6 +27,7 @@ struct dry_run {
     FILE *listing; /* has no name, so it outlasts that folder */
     int error;     /* of writing it */
     size_t changes, refusals;
+    bool is_noexec; /* the filesystem of folder */
     struct sync_preview preview;
 };
 
@@ -46,7 +48,9 @@ enum err_code dry_run_check(const struct mount_arguments *arguments,
     return err_set(
         err, ERR_EXISTS,
         "--dry-run previews only a first sync, and this host is already enrolled with "
-        "the data folder \"%s\": to preview a change, use \"concordfs publish --dry-run\"",
+        "the data folder \"%s\". To preview a further PATH, give only that PATH, a new folder with "
+        "--data, and --join or --endpoints. To preview a change of the files, use "
+        "\"concordfs publish --dry-run\"",
         path);
 }
 
@@ -68,7 +72,9 @@ static enum err_code create_folder(struct dry_run *self, const struct sync_targe
     free(absolute);
     int fd = -1;
     if (mkdtemp(folder)) {
+        struct statvfs filesystem;
         self->folder = mem_xstrdup(folder);
+        self->is_noexec = statvfs(folder, &filesystem) == 0 && (filesystem.f_flag & ST_NOEXEC);
         char *name = mem_xformat("%s/listing", folder);
         fd = open(name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
         if (fd >= 0 && unlink(name) == 0)
@@ -150,6 +156,11 @@ static int conclude(struct dry_run *self, const struct hook_status *verdict)
         err_set_errno(&err, self->error, "cannot print the result");
     if (self->error)
         return cmd_fail("sync", ERR_IO, &err);
+    if (self->is_noexec && verdict->outcome == HOOK_FAILED && verdict->command != HOOK_VET)
+        fputs("concordfs sync: warning: a dry run keeps the files in TMPDIR (by default /tmp), "
+              "which is mounted with noexec. If the command runs a published script, set TMPDIR to "
+              "a folder without that option, and try again\n",
+              stderr);
     if (self->refusals)
         fprintf(stderr,
                 "concordfs sync: dry run: a first sync would reject revision %" PRId64
