@@ -106,6 +106,32 @@ static enum err_code forget_named(struct host_admin *admin, const struct survey 
     return code;
 }
 
+/* After a reinstall, a name matches the new host and its absent predecessors. */
+static void advise_ids(const struct host_admin *admin, const struct survey *survey)
+{
+    bool has_connected = false;
+    for (size_t i = 0; i < survey->host_count; i++)
+        has_connected |=
+            host_admin_selects(admin, &survey->hosts[i]) && survey->hosts[i].presence.is_connected;
+    struct buf data = {0};
+    if (admin->flags.remote.data) {
+        terminal_shell_word("--data", &data);
+        terminal_shell_word(admin->flags.remote.data, &data);
+    }
+    buf_append_u8(&data, '\0');
+    for (size_t i = 0; has_connected && i < survey->host_count; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        char id[MEMBER_KEY_TEXT_SIZE];
+        survey_format_id(host, id);
+        if (host_admin_selects(admin, host) && !host->presence.is_connected)
+            terminal_print_line(
+                stderr,
+                "concordfs host: to forget the absent one, run \"concordfs host forget %s%s\"", id,
+                (const char *)data.data);
+    }
+    buf_release(&data);
+}
+
 static enum err_code forget_absent(struct host_admin *admin, const struct survey *survey,
                                    int64_t least_ms)
 {
@@ -169,6 +195,9 @@ int cmd_host_forget(struct host_admin *admin)
     if (!code)
         code = admin->word ? forget_named(admin, survey)
                            : forget_absent(admin, survey, (int64_t)least_s * 1000);
+    int status = host_admin_finish(admin, code);
+    if (code == ERR_INVALID && admin->word && survey)
+        advise_ids(admin, survey);
     survey_free(survey);
-    return host_admin_finish(admin, code);
+    return status;
 }
