@@ -4,10 +4,13 @@ TESTS += tests/script/wait
 
 dist_check_SCRIPTS += tests/script/rollout-advice
 TESTS += tests/script/rollout-advice
+dist_check_SCRIPTS += tests/script/advice-hosts
+TESTS += tests/script/advice-hosts
 .PHONY: advice-check
 advice-check: concordfs
 	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/rollout-advice
 	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/advice-members
+	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/advice-hosts
 
 dist_check_SCRIPTS += tests/script/advice-members
 TESTS += tests/script/advice-members
