@@ -169,7 +169,8 @@ void modes_log_limited(const struct installer *installer, const struct file_set 
     struct file_set_diff diff = {.from = installer->installed, .to = files};
     for (size_t count = 0; count < LOGGED_LIMITS_MAX && file_set_diff_next(&diff);) {
         const struct file_entry *entry = diff.after;
-        if (!entry || (diff.before && diff.before->mode == entry->mode))
+        if (!entry || entry->words.fate == FATE_SEED ||
+            (diff.before && diff.before->mode == entry->mode))
             continue;
         const struct manifest_record *record =
             sync_manifest_find(&installer->manifest, entry->path);
