@@ -710,6 +710,9 @@ void gate_state_get(struct gate *gate, struct gate_state *ret)
     state->test = received.test;
     state->scrubbed = received.scrubbed;
     state->undone = received.undone;
+    /* A crash can leave received behind shown, so that it no longer knows the last deletions. */
+    if (received.revision < state->revision)
+        state->undone.unknown_through = state->revision;
     state->is_on_trial = received.is_on_trial;
     if (received.oldest_stored < state->oldest_stored)
         state->oldest_stored = received.oldest_stored;

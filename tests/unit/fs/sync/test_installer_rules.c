@@ -423,6 +423,24 @@ static void a_return_of_a_released_file_keeps_its_earlier_owner_and_limit(void *
     assert_owners("f", "0:0");
 }
 
+static void a_failed_return_still_takes_over_what_an_override_gave_back(void **state)
+{
+    (void)state;
+    shell("printf 0 >dir/f");
+    commit(NULL, "f=1");
+    bool has_failed = true;
+    for (unsigned flush = 1; has_failed; flush++) {
+        commit("f override", "");
+        assert_dir("f=0");
+        installer_set_undos(fixture.installer, &(struct installer_undos){.is_return = true});
+        fixture.failing_flush = flush;
+        has_failed = try_commit(NULL, "f=1");
+        restart();
+        return_to(NULL, "f=1");
+        assert_dir("f=1");
+    }
+}
+
 static void no_old_copy_returns_after_a_failed_removal(void **state)
 {
     (void)state;
@@ -558,6 +576,7 @@ int main(void)
         TEST(an_undone_word_seed_leaves_no_original),
         TEST(a_released_file_stays_and_blocks_no_return),
         TEST(a_return_of_a_released_file_keeps_its_earlier_owner_and_limit),
+        TEST(a_failed_return_still_takes_over_what_an_override_gave_back),
         TEST(no_old_copy_returns_after_a_failed_removal),
         TEST(with_delete_only_published_seeds_stay),
         TEST(a_failed_installation_loses_no_owner_and_no_original),
