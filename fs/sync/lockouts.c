@@ -6,6 +6,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "proto/acl.h"
+
 #define READ_AND_EXECUTE 0555 /* writing does not count, because edits are replaced anyway */
 
 /* An ID of 0 is root's, or not named. So with owner=root:app, the service is the group. */
@@ -63,6 +65,17 @@ static bool get_status(const struct installer *installer, const char *path, stru
     return exists;
 }
 
+/* The group bits of mode are only the mask of an ACL. access may be NULL. */
+static char *explain_acl(const struct file_entry *entry, const struct file_access *access,
+                         unsigned mode)
+{
+    if (!access || !entry->words.gid ||
+        !(entry->mode & ~acl_plain_mode(buf_bytes(&access->acl), mode) & S_IRGRP))
+        return NULL;
+    return mem_xstrdup("its ACL keeps out the group that its rule names; if that group needs it, "
+                       "run \"setfacl -m g::r\" on it");
+}
+
 /* A limited mode is read again, because --on-change may have changed it. */
 static char *explain_mode(const struct installer *installer, const struct file_entry *entry,
                           const struct install_plan *plan)
@@ -73,11 +86,13 @@ static char *explain_mode(const struct installer *installer, const struct file_e
     struct stat about;
     if (record && published & ~record->installed.mode && get_status(installer, entry->path, &about))
         mode = about.st_mode & 0777;
-    if (entry->words.fate == FATE_SEED || !(published & ~mode & READ_AND_EXECUTE))
+    if (entry->words.fate == FATE_SEED)
         return NULL;
-    return mem_xformat("it has mode %o, since the local file allowed no more; run \"chmod %o\" on "
-                       "it, or publish it with mode %o",
-                       mode, published, mode);
+    if (!(published & ~mode & READ_AND_EXECUTE))
+        return explain_acl(entry, step ? &step->access : record ? &record->access : NULL, mode);
+    return mem_xformat("it has mode %o, since the local file allowed no more; publish it with "
+                       "mode %o, or, if it is no secret, run \"chmod %o\" on it",
+                       mode, mode, published);
 }
 
 /* A folder that the host has given another mode or owner is as it should be. */
