@@ -5,6 +5,7 @@
 
 #include "cluster/command/daemon.h"
 #include "cluster/platform/configured.h"
+#include "cluster/platform/path.h"
 #include "fs/program/cmd_mount.h"
 #include "proto/base/check.h"
 #include "proto/host_report.h"
@@ -331,7 +332,7 @@ static void read_fstab_line(const char *directory, struct mount_options *ret)
     configured_read(&configured);
     for (size_t i = 0; i < configured.count; i++) {
         const struct configured_member *member = &configured.members[i];
-        if (member->options && strcmp(member->mountpoint, directory) == 0)
+        if (member->options && path_is_same(member->mountpoint, directory))
             (void)!mount_options_parse(ret, member->options, &(struct err){0});
     }
     configured_release(&configured);
