@@ -3,11 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
 #include "cluster/command/terminal.h"
+#include "cluster/platform/datadir.h"
 #include "cluster/platform/path.h"
+#include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 #include "proto/base/proc.h"
 
@@ -88,7 +91,12 @@ char *lost_watches_find(const char *data)
 {
     char *programs = NULL;
     struct err ignored;
-    return bounded_call(find, data, 0, &programs, &ignored) == ERR_OK ? programs : NULL;
+    /* The search can take half a second, so a daemon without a mount is spared it. */
+    char *note = mem_xformat("%s/" DATADIR_MOUNT_NOTE, data);
+    bool has_mount = access(note, F_OK) == 0;
+    free(note);
+    return has_mount && bounded_call(find, data, 0, &programs, &ignored) == ERR_OK ? programs
+                                                                                   : NULL;
 }
 
 void lost_watches_warn(const char *command, const char *programs)

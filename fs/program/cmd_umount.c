@@ -12,9 +12,11 @@
 #include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/datadir.h"
+#include "cluster/platform/path.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/fs.h"
 #include "proto/base/mem.h"
+#include "proto/base/mount_table.h"
 
 #define UMOUNT_WAIT_MS 10000 /* for the data folder to be free */
 
@@ -23,6 +25,20 @@ static char *data_of(const char *directory)
 {
     char *data = NULL;
     return client_find_mounted(directory, &data, NULL) == ERR_OK ? data : NULL;
+}
+
+/* Removing a bind mount leaves the watches alone, and "stop" would end the daemon's own mount. That
+ * is the first of its filesystem. */
+static bool is_bind_mount(const char *directory)
+{
+    struct mount_table table;
+    char *path = path_resolve(directory);
+    mount_table_read(&table);
+    const struct mount_entry *mount = path ? mount_table_find(&table, path) : NULL;
+    bool is_bind = mount && mount != mount_table_find_root(&table, mount->device);
+    mount_table_release(&table);
+    free(path);
+    return is_bind;
 }
 
 /* Waits until the member has given its folder back, so that it may be mounted again at once.
@@ -93,7 +109,8 @@ static int umount_main(void *state, struct command_line *line)
      * member. */
     enum err_code code = bounded_check_mount(line->words[0], &err);
     char *data = code == ERR_OK ? data_of(line->words[0]) : NULL;
-    char *watching = data ? lost_watches_find(data) : NULL;
+    bool is_own_mount = data && !is_bind_mount(line->words[0]);
+    char *watching = is_own_mount ? lost_watches_find(data) : NULL;
     if (code == ERR_OK)
         code = mountpoint_unmount(line->words[0], lazy, &err);
     else if (lazy)
@@ -102,7 +119,7 @@ static int umount_main(void *state, struct command_line *line)
         warn_of_running_member(data);
     else if (code == ERR_OK)
         lost_watches_warn("umount", watching);
-    if (code == ERR_BUSY && data && datadir_is_of_client(data))
+    if (code == ERR_BUSY && is_own_mount && datadir_is_of_client(data))
         advise_stop(line->words[0], &err);
     free(watching);
     free(data);
