@@ -73,8 +73,18 @@ static enum err_code begin(struct member *member, const struct member_options *o
                                            }, err);
 }
 
-/* The cluster stores the address of a member that it admits, so a wrong one must fail first. A host
- * name is left out, because its warnings would appear twice. */
+static enum err_code listen_once(struct member *member, const char *address, struct err *err)
+{
+    struct net_listener *listener = NULL;
+    enum err_code code =
+        net_listen(member->tcp, address, &(struct net_acceptor){0}, &listener, err);
+    net_listener_close(member->tcp, listener);
+    return code;
+}
+
+/* The cluster stores the address of a member that it admits, so one that this host lacks must fail
+ * first. A port in use does not: the cluster may know which member has it. A host name is left out,
+ * because its warnings would appear twice. */
 static enum err_code try_listen(struct member *member, const char *address, struct err *err)
 {
     struct net_address parsed;
@@ -82,11 +92,10 @@ static enum err_code try_listen(struct member *member, const char *address, stru
     if (net_address_parse(address, &parsed, NULL) != ERR_OK ||
         !net_address_number(&parsed, &number))
         return ERR_OK;
-    struct net_listener *listener = NULL;
-    enum err_code code =
-        net_listen(member->tcp, address, &(struct net_acceptor){0}, &listener, err);
-    net_listener_close(member->tcp, listener);
-    return code;
+    char *any_port = mem_xformat("%.*s:0", (int)(strrchr(address, ':') - address), address);
+    bool is_local = listen_once(member, any_port, &(struct err){0}) == ERR_OK;
+    free(any_port);
+    return is_local ? ERR_OK : listen_once(member, address, err);
 }
 
 static void ask(struct member *member)
