@@ -117,10 +117,10 @@ struct engine_state {
     bool is_withheld;  /* the directory has the confirmed revision instead of a newer one */
     kv_rev overflowed; /* the revision that is withheld because of a full disk, or 0 */
     struct installer_status files;
-    char exposure[EXPOSURE_TEXT_SIZE]; /* exposure.warning */
+    char exposure[EXPOSURE_TEXT_SIZE];    /* exposure.warning */
     char lockout[INSTALLER_WARNING_SIZE]; /* lockouts.warning */
-    struct host_warnings warnings;     /* of the installed files */
-    bool are_warnings_in_doubt;        /* --on-change has ended, and may have removed their cause */
+    struct host_warnings warnings;        /* of the installed files */
+    bool are_warnings_in_doubt; /* --on-change has ended, and may have removed their cause */
 };
 void engine_state_get(const struct engine *engine, struct engine_state *ret);
 

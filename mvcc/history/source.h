@@ -20,7 +20,7 @@ struct history_source {
     uint64_t publisher; /* not 0: edits may use only the pieces that this credential has staged */
     struct store_settings settings;
     struct clock_steps *clock_steps; /* for times.h */
-    struct arena *arena; /* of results */
+    struct arena *arena;             /* of results */
     struct err *err;
 };
 
