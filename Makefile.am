@@ -1,5 +1,7 @@
 # One Makefile; each folder says in its local.mk what it is made of.
 ACLOCAL_AMFLAGS = -I m4
+# A folder adds the flags of its libraries with a pattern rule. With NAME_CFLAGS, Automake would write two rules for each
+# source file, and compile shared fixtures once for each test.
 AM_CPPFLAGS = -I$(top_srcdir) -I$(top_builddir) -D_GNU_SOURCE
 AM_CFLAGS = -std=c11 $(WARN_CFLAGS) $(HARDEN_CFLAGS) $(SAN_CFLAGS)
 AM_LDFLAGS = $(HARDEN_LDFLAGS) $(SAN_CFLAGS)
@@ -10,8 +12,7 @@ noinst_HEADERS =
 noinst_PROGRAMS =
 check_LIBRARIES =
 check_PROGRAMS =
-check_SCRIPTS =
-dist_check_SCRIPTS =
+check_DATA =
 EXTRA_PROGRAMS =
 dist_man_MANS =
 BUILT_SOURCES =
@@ -29,6 +30,10 @@ TEST_EXTENSIONS = .sh
 LOG_COMPILER = $(top_srcdir)/tests/timed setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network
 SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)
 
+# Compiles through ccache where it is installed and can write its cache. "make CCACHE=" turns it off.
+CCACHE := $(shell { cache=`ccache -k cache_dir` && mkdir -p "$$cache" && test -w "$$cache" && echo ccache; } 2>/dev/null)
+%.o: override CC := $(CCACHE) $(CC)
+
 # Cancels the built-in rule that would make the test NAME from its library NAME.sh.
 %: %.sh
 
@@ -37,9 +42,7 @@ include wal/local.mk
 include mvcc/local.mk
 include cluster/local.mk
 include fs/local.mk
-include fs/hook/local.mk
 include fs/sync/local.mk
-include fs/host/local.mk
 include tests/local.mk
 include contrib/local.mk
 include contrib/static.mk

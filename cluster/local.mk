@@ -41,7 +41,18 @@ include cluster/net/local.mk
 
 include cluster/rpc/local.mk
 
-include cluster/client/local.mk
+# client: client library
+libcluster_a_SOURCES += \
+	cluster/client/bounded.c cluster/client/bounded.h \
+	cluster/client/channel.c cluster/client/channel.h \
+	cluster/client/client.c cluster/client/client.h \
+	cluster/client/client_find.c \
+	cluster/client/client_remote_pb.c \
+	cluster/client/kv_fields.h \
+	cluster/client/login.h cluster/client/login_pb.c \
+	cluster/client/patience.h \
+	cluster/client/remote.c cluster/client/remote.h \
+	cluster/client/remote_pb.c cluster/client/remote_pb.h
 
 # peer: protocol between members
 libcluster_a_SOURCES += \
@@ -170,11 +181,7 @@ libcluster_a_SOURCES += \
 	cluster/member/trust.c cluster/member/trust.h \
 	cluster/member/upgrade.c cluster/member/upgrade.h
 
-include cluster/api/auth/local.mk
-
 include cluster/api/local.mk
-
-include cluster/api/gateway/local.mk
 
 # start: bootstrap, join, recovery
 libcluster_a_SOURCES += \
@@ -203,7 +210,15 @@ libcluster_a_SOURCES += \
 	cluster/serve/socket.h \
 	cluster/serve/socket_uv.c
 
-include cluster/import/local.mk
+# import: a new cluster from a running etcd
+libcluster_a_SOURCES += \
+	cluster/import/source.h cluster/import/source_pb.c cluster/import/source_pb.h \
+	cluster/import/accounts.h cluster/import/accounts_pb.c \
+	cluster/import/feed.h cluster/import/feed_pb.c \
+	cluster/import/pager.c cluster/import/pager.h \
+	cluster/import/import.c cluster/import/import.h \
+	cluster/command/cmd_import.c
+EXTRA_DIST += cluster/import/README.md
 
 include cluster/fleet/local.mk
 
@@ -218,8 +233,7 @@ include cluster/command/web/local.mk
 
 # What a membership looks like on the wire; written and read by membership.c.
 EXTRA_DIST += proto/schema/member.proto
-libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS) \
-	$(ZLIB_CFLAGS) $(HTTP_CFLAGS)
+cluster/%.o: override CPPFLAGS += $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS) $(ZLIB_CFLAGS) $(HTTP_CFLAGS)
 $(libcluster_a_OBJECTS): | $(SCHEMA_H)
 dist_man_MANS += cluster/concordfs.8 cluster/concordfs-rollout.8
 EXTRA_DIST += cluster/README.md cluster/platform/README.md cluster/membership/README.md \

@@ -7,11 +7,14 @@
 #                  that apt knows. Waits for another apt. On other systems, names the packages
 #   debian_mirror  prints the address of the Debian mirror that apt uses here
 #   generate FOLDER  autoreconf, with its output in FOLDER; skipped if GENERATED is the source folder
-#   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER; CFLAGS or else $default_cflags
-#   compile WHAT TARGET  make in the current folder, with progress; ends the script if that fails
+#   prepare FOLDER FLAG..  enters FOLDER, after autoreconf and configure (once); CFLAGS or else $default_cflags
+#   build FOLDER FLAG..  the same, and then builds the program
+#   compile WHAT TARGET..  make in the current folder, with progress; ends the script if that fails
 
 set -eu
 top=$(cd "$(dirname "$0")/.." && pwd)
+# Lets ccache share its results between clones.
+export CCACHE_BASEDIR="${CCACHE_BASEDIR-$top}"
 # The tests run in another folder.
 case ${RAFT_TESTDATA:-/} in /*) ;; *) RAFT_TESTDATA=$PWD/$RAFT_TESTDATA ;; esac
 
@@ -206,12 +209,14 @@ show_progress() { # STEPS WHAT
     done
 }
 
-compile() { # WHAT TARGET
-    # In a dry run config.h counts as changed, and "all" does not pass -o on to "all-am".
-    steps=$(make -n -o config.h "$(echo "$2" | sed 's/^all$/all-am/')" 2>/dev/null | grep -c '"  CC  ' || true)
+compile() { # WHAT TARGET..
+    what=$1
+    shift
+    # In a dry run config.h counts as changed.
+    steps=$(make -n -o config.h "$@" 2>/dev/null | grep -c '"  CC  ' || true)
     rm -f make.failed
     # sh starts faster than the bash that configure chooses, several thousand times.
-    { make -j"$(jobs)" SHELL=/bin/sh "$2" 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps" "$1"
+    { make -j"$(jobs)" SHELL=/bin/sh "$@" 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps" "$what"
     [ -e make.failed ] || return 0
     grep -vE '^  [A-Z]+ +[^ ]+$' make.out | tail -n 40 >&2
     die "the build failed; its output is in $PWD/make.out"
@@ -228,7 +233,7 @@ generate() { # FOLDER
     [ "$(stat -c %u "$top")" != "${SUDO_UID-}" ] || chown -fhR "$SUDO_UID:${SUDO_GID-}" "$top/autom4te.cache" || true
 }
 
-build() {
+prepare() { # FOLDER FLAG..
     folder=$1
     shift
     say "preparing the build in $folder"
@@ -240,5 +245,10 @@ build() {
             die "configure failed; all it said is in $folder/configure.out"
         }
     fi
-    compile "the program" all
+    compile "the generated sources" generated-sources
+}
+
+build() { # FOLDER FLAG..
+    prepare "$@"
+    compile "the program" all-am
 }

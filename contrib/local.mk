@@ -1,8 +1,6 @@
 # Setting up (run, check), and the checks on the house itself.
 EXTRA_DIST += contrib/README.md contrib/arrows contrib/check contrib/conditions.py contrib/cover contrib/fleet contrib/format contrib/lib.sh \
 	contrib/lint contrib/mutate contrib/mutate.equivalent contrib/run contrib/tidy contrib/unused contrib/variant
-dist_check_SCRIPTS += contrib/test_check.sh contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
-TESTS += contrib/test_check.sh contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
 
 # Suppressions are read by programs built with --enable-tsan alone.
 EXTRA_DIST += contrib/tsan.supp
@@ -88,3 +86,12 @@ EXTRA_DIST += contrib/debian
 .PHONY: deb
 deb: all
 	@$(srcdir)/contrib/debian/build $(VERSION)
+
+# Alert rules.
+dist_pkgdata_DATA = contrib/monitoring/alerts.yml
+EXTRA_DIST += contrib/monitoring/alerts_test.yml
+
+# make alerts-check [PROMTOOL=/path/to/promtool]. "make check" skips this test without promtool.
+.PHONY: alerts-check
+alerts-check:
+	@$(SHELL) $(srcdir)/contrib/monitoring/test_alerts.sh

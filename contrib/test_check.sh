@@ -21,7 +21,9 @@ END
 cat >Makefile.am <<'END'
 TESTS = busy unit other
 LOG_COMPILER = $(SHELL)
-check-programs quick-programs:
+generated-sources:
+busy.built unit.built other.built: ; touch $@
+list-targets: ; @echo $(TESTS:=.built)
 list-quick-tests list-unit-tests: ; @echo unit
 list-busy-tests: ; @echo busy
 list-other-tests: ; @echo other
@@ -43,8 +45,17 @@ say "it continues the build of contrib/run"
 # shellcheck disable=SC2016
 ends 0 sh -c '. contrib/lib.sh; build "$top/build"' contrib/run
 check_ends 0 "1 passed, 0 failed" build --quick
-check_ends 1 "2 passed, 1 failed" build
+is "what --quick builds" "$(cd build && echo ./*.built)" ./unit.built
+
+say "names select tests, and what is built"
+check_ends 0 "1 passed, 0 failed" build us
+is "what is built now" "$(cd build && echo ./*.built)" "./busy.built ./unit.built"
+check_ends 1 "1 passed, 1 failed" build other.log unit.c nit
+ends 2 contrib/check unit bussy
+holds "the error" "$(cat "$work/err")" 'no test has "bussy" in its path'
 ends 2 contrib/check --quik
+ends 2 contrib/check --quick unit
+check_ends 1 "2 passed, 1 failed" build
 
 say "it says why a test is skipped"
 echo 'echo "skipped: no device"; exit 77' >unit

@@ -98,6 +98,13 @@ printf 'UNIT += tests/unit/test_c\nX = $(Y) wal/b.c\n' >>"$folder/all.mk"
 mkdir -p "$folder/tests/unit"
 echo 'int c;' >"$folder/tests/unit/test_c.c"
 wants ''
+for script in tests/mount/10-new.sh tests/script/new; do
+    mkdir "$folder/${script%/*}"
+    echo true >"$folder/$script"
+    wants "$script:1: dead file"
+    echo "SHORT_TESTS += $script" >>"$folder/all.mk"
+done
+wants ''
 
 # An upward arrow that no include shows: a high room defines what a low one uses.
 if command -v nm >/dev/null && command -v cc >/dev/null; then

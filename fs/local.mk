@@ -1,6 +1,6 @@
 # libfs.a: files over the kv contract.
 noinst_LIBRARIES += libfs.a
-libfs_a_CFLAGS = $(AM_CFLAGS) $(FUSE_CFLAGS)
+fs/%.o: override CPPFLAGS += $(FUSE_CFLAGS) $(UV_CFLAGS) $(OPENSSL_CFLAGS)
 libfs_a_SOURCES =
 
 # tree: names and keys, one request, txns on the tree
@@ -130,3 +130,22 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 concordfs_LDADD = \
 	libfs.a libcluster.a libraft.a libmvcc.a libwal.a libproto.a libbase.a \
 	$(FUSE_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) -lpthread
+
+# hook: the commands of --check, --on-change and --probe
+libfs_a_SOURCES += \
+	fs/hook/cause.c fs/hook/cause.h fs/hook/file_io.c fs/hook/file_io.h fs/hook/state_frame.h \
+	fs/hook/hook.h fs/hook/hook_uv.c fs/hook/launch.c fs/hook/launch.h \
+	fs/hook/ledger.c fs/hook/ledger.h fs/hook/overlay.c fs/hook/overlay.h \
+	fs/hook/runner.h fs/hook/runner_uv.c \
+	fs/hook/probe_schedule.c fs/hook/probe_schedule.h \
+	fs/hook/repeat_schedule.c fs/hook/repeat_schedule.h \
+	fs/hook/state_file.c fs/hook/state_file.h fs/hook/tracker.c fs/hook/tracker.h \
+	fs/hook/transcript.c fs/hook/transcript.h
+EXTRA_DIST += fs/hook/README.md
+
+# host: the loop of client mounts and sync clients
+EXTRA_DIST += fs/host/README.md
+
+libfs_a_SOURCES += \
+	fs/host/host.c fs/host/host.h fs/host/output.h fs/host/report.c fs/host/report.h \
+	fs/host/one_shot.c fs/host/one_shot.h fs/host/sync_output.c fs/host/sync_output.h

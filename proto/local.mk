@@ -72,7 +72,7 @@ libproto_a_SOURCES = \
 	proto/companion.h proto/when.c proto/when.h \
 	proto/xattr.c proto/xattr.h
 nodist_libproto_a_SOURCES = $(SCHEMA_C) $(SCHEMA_H)
-libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS)
+proto/%.o: override CPPFLAGS += $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS)
 
 # What protoc-c makes of the schema: built, never committed. One run writes the .c and the .h.
 SCHEMA = proto/schema/api.proto proto/schema/feed.proto proto/schema/fleet.proto \

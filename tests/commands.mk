@@ -1,31 +1,42 @@
 # Tests of the command line and its client library.
-dist_check_SCRIPTS += tests/script/restart tests/script/restart_client.py
-TESTS += tests/script/restart
-dist_check_SCRIPTS += tests/script/terminal tests/script/reconnect
-TESTS += tests/script/terminal tests/script/reconnect
-dist_check_SCRIPTS += tests/script/terminal-forms tests/script/screen.py
-TESTS += tests/script/terminal-forms
+EXTRA_DIST += tests/script/restart_client.py
+EXTRA_DIST += tests/script/screen.py
 
 UNIT += tests/unit/cluster/test_report
-tests_unit_cluster_test_report_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_report_LDADD = $(CLUSTER_LDADD)
 
-dist_check_SCRIPTS += tests/script/options tests/script/completion tests/script/spellings
-TESTS += tests/script/options tests/script/completion tests/script/spellings
-dist_check_SCRIPTS += tests/script/config tests/script/json-reports
-TESTS += tests/script/config tests/script/json-reports
-dist_check_SCRIPTS += tests/script/completion-shells
-TESTS += tests/script/completion-shells
 EXTRA_DIST += tests/script/type_lines.py
 
 UNIT += tests/unit/cluster/test_options
-tests_unit_cluster_test_options_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_options_LDADD = $(CLUSTER_LDADD)
 
 UNIT += tests/unit/proto/test_readable
-tests_unit_proto_test_readable_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_readable_LDADD = libbase.a $(CMOCKA_LIBS)
 
 UNIT += tests/unit/proto/test_suggestion
-tests_unit_proto_test_suggestion_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_suggestion_LDADD = libbase.a $(CMOCKA_LIBS)
+
+# Tests of concordfs import.
+EXTRA_DIST += tests/script/import.sh tests/script/import_client.py
+
+UNIT += tests/unit/cluster/test_import
+tests_unit_cluster_test_import_LDADD = libcluster.a $(TREE_TEST_LIBS)
+
+# From a real etcd. Needs Go, or programs named by ETCD and ETCDCTL.
+EXTRA_DIST += tests/etcd/import
+IMPORT_KEYS = 200000
+.PHONY: etcd-import
+etcd-import: all
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' KEYS='$(IMPORT_KEYS)' \
+	  $(srcdir)/tests/etcd/import || test $$? = 77
+
+# Tests of concordfs web.
+EXTRA_DIST += tests/web/browser.py tests/web/page.py
+
+FUZZ += tests/fuzz/fuzz_web
+tests_fuzz_fuzz_web_SOURCES = tests/fuzz/fuzz_web.c cluster/command/web/request.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_web_LDADD = libcluster.a libbase.a $(NET_LIBS)
+tests_fuzz_fuzz_web_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+UNIT += tests/unit/cluster/test_status_codes
+tests_unit_cluster_test_status_codes_LDADD = $(CLUSTER_LDADD)

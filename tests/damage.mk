@@ -1,17 +1,13 @@
 # Tests of damaged stores.
-dist_check_SCRIPTS += tests/script/damage tests/script/damage-check tests/script/damage-trials.py
-TESTS += tests/script/damage tests/script/damage-check
+EXTRA_DIST += tests/script/damage-trials.py
 
 UNIT += tests/unit/mvcc/test_table_check
-tests_unit_mvcc_test_table_check_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_table_check_LDADD = $(MVCC_LIBS)
 
 UNIT += tests/unit/mvcc/test_unfinished_edit
-tests_unit_mvcc_test_unfinished_edit_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_unfinished_edit_LDADD = $(MVCC_LIBS)
 
 UNIT += tests/unit/cluster/test_damage_record
-tests_unit_cluster_test_damage_record_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_damage_record_LDADD = $(CLUSTER_LDADD)
 
 FUZZ += tests/fuzz/fuzz_damage

@@ -1,5 +1,5 @@
-# Fuzz targets: one per decoder, tests/fuzz/fuzz_NAME.c, with LLVMFuzzerTestOneInput. A part adds its
-# own in its tests/<part>.mk or here:
+# Fuzz targets: one per decoder, tests/fuzz/fuzz_NAME.c, with LLVMFuzzerTestOneInput. A subject adds
+# its own in its list, or here:
 #
 #     FUZZ += tests/fuzz/fuzz_record
 #     tests_fuzz_fuzz_record_SOURCES = tests/fuzz/fuzz_record.c $(FUZZ_MAIN)
@@ -91,14 +91,12 @@ tests_fuzz_fuzz_rpc_LDFLAGS = $(FUZZ_LINK_FLAGS)
 # Requests of clients of etcd's API.
 FUZZ += tests/fuzz/fuzz_api
 tests_fuzz_fuzz_api_SOURCES = tests/fuzz/fuzz_api.c tests/sim/door/kv_direct.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_api_CFLAGS = $(API_UNIT_CFLAGS)
 tests_fuzz_fuzz_api_LDADD = $(CLUSTER_LDADD)
 tests_fuzz_fuzz_api_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 # What clients send to the JSON gateway.
 FUZZ += tests/fuzz/fuzz_json
 tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz_json.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_json_CFLAGS = $(AM_CFLAGS) $(PROTOBUF_C_CFLAGS)
 tests_fuzz_fuzz_json_LDADD = libcluster.a libproto.a libbase.a $(NET_LIBS) $(PROTOBUF_C_LIBS)
 tests_fuzz_fuzz_json_LDFLAGS = $(FUZZ_LINK_FLAGS)
 

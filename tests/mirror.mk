@@ -26,8 +26,6 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	cluster/mirror/gate.c cluster/mirror/intake.c cluster/mirror/mirror.c cluster/mirror/self_test.c cluster/mirror/serving.c
 tests_sim_mirror_simulate_CFLAGS = $(AM_CFLAGS) -DCONCORD_VERIFY=1
 tests_sim_mirror_simulate_LDADD = $(concordfs_LDADD)
-dist_check_SCRIPTS += tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh
-TESTS += tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh
 EXTRA_DIST += tests/sim/mirror/README.md tests/sim/rollout/README.md tests/sim/service/README.md
 
 .PHONY: sim-mirrors sim-mirror-mutants sim-rollouts sim-rollout-mutants sim-services sim-service-mutants
@@ -37,12 +35,7 @@ sim-mirrors sim-rollouts sim-services sim-verdicts: tests/sim/mirror/simulate
 sim-mirror-mutants sim-rollout-mutants sim-service-mutants sim-verdict-mutants: tests/sim/mirror/simulate
 	tests/sim/mirror/simulate $(@:sim-%-mutants=%s) mutants
 
-dist_check_SCRIPTS += tests/script/client-owner tests/script/etcd-relay
-TESTS += tests/script/client-owner tests/script/etcd-relay
 EXTRA_DIST += tests/script/etcd_relay.py
-
-dist_check_SCRIPTS += tests/script/rollout-pins
-TESTS += tests/script/rollout-pins
 
 FUZZ += tests/fuzz/fuzz_feed
 tests_fuzz_fuzz_feed_SOURCES = tests/fuzz/fuzz_feed.c $(FUZZ_MAIN)
@@ -57,31 +50,24 @@ tests_fuzz_fuzz_rollout_LDFLAGS = $(FUZZ_LINK_FLAGS)
 UNIT += tests/unit/fleet/test_gate
 tests_unit_fleet_test_gate_SOURCES = tests/unit/fleet/test_gate.c tests/sim/mirror/checked.c tests/sim/mirror/host.c \
 	tests/sim/mirror/source.c tests/sim/door/kv_direct.c tests/sim/door/sim_worker.c
-tests_unit_fleet_test_gate_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_gate_LDADD = $(concordfs_LDADD) $(CMOCKA_LIBS)
 
 UNIT += tests/unit/fleet/test_return
 tests_unit_fleet_test_return_SOURCES = tests/unit/fleet/test_return.c tests/sim/mirror/checked.c tests/sim/mirror/host.c \
 	tests/sim/mirror/source.c tests/sim/door/kv_direct.c tests/sim/door/sim_worker.c
-tests_unit_fleet_test_return_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_return_LDADD = $(concordfs_LDADD) $(CMOCKA_LIBS)
 
 UNIT += tests/unit/fleet/test_steps
-tests_unit_fleet_test_steps_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_steps_LDADD = $(CLUSTER_LDADD)
 
 UNIT += tests/unit/fleet/test_attempts
-tests_unit_fleet_test_attempts_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_attempts_LDADD = $(CLUSTER_LDADD)
 
 UNIT += tests/unit/mvcc/test_fallback
-tests_unit_mvcc_test_fallback_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_fallback_LDADD = $(MVCC_LIBS)
 
 UNIT += tests/unit/mvcc/test_mirror_arrivals
-tests_unit_mvcc_test_mirror_arrivals_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_mirror_arrivals_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS) -lpthread
 
 UNIT += tests/unit/mvcc/test_mirror_copy
-tests_unit_mvcc_test_mirror_copy_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_mirror_copy_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS) -lpthread

@@ -14,25 +14,18 @@ tests/lossy/liblossy.so: $(lossy_sources) tests/lossy/follow.h tests/lossy/journ
 	@$(MKDIR_P) tests/lossy
 	$(AM_V_CCLD)$(CC) -std=c11 -D_GNU_SOURCE -I$(srcdir) -Wall -Wextra -O2 -g -fPIC -shared -o $@ \
 	  $(srcdir)/tests/lossy/lossy.c $(srcdir)/tests/lossy/follow.c -ldl -lpthread
-check_DATA = tests/lossy/liblossy.so
+check_DATA += tests/lossy/liblossy.so
 CLEANFILES += tests/lossy/liblossy.so
-
-dist_check_SCRIPTS += tests/lossy/test_rig.sh
-TESTS += tests/lossy/test_rig.sh
 
 # A store that arrives from another member.
 check_PROGRAMS += tests/lossy/home-subject
 tests_lossy_home_subject_SOURCES = tests/lossy/home_subject.c
 tests_lossy_home_subject_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) -lpthread
-dist_check_SCRIPTS += tests/lossy/test_home.sh
-TESTS += tests/lossy/test_home.sh
 
 # Value files.
 check_PROGRAMS += tests/lossy/values-subject
 tests_lossy_values_subject_SOURCES = tests/lossy/values_subject.c
 tests_lossy_values_subject_LDADD = libmvcc.a libbase.a $(LEVELDB_LIBS) -lpthread
-dist_check_SCRIPTS += tests/lossy/test_values.sh
-TESTS += tests/lossy/test_values.sh
 
 # Through the mount: one script per subject, and the programs they use.
 MOUNT_HELPERS = tests/mount/asks tests/mount/elsewhere tests/mount/inotify tests/mount/ledger tests/mount/limits \
@@ -60,71 +53,6 @@ check_DATA += $(MOUNT_PRELOADED)
 CLEANFILES += $(MOUNT_PRELOADED)
 EXTRA_DIST += tests/mount/older.c tests/mount/stall.c tests/mount/withhold.c
 
-MOUNT_TESTS = \
-	tests/mount/00-ledger.sh \
-	tests/mount/01-mount.sh tests/mount/02-setup.sh tests/mount/03-three-uses.sh \
-	tests/mount/10-cp.sh \
-	tests/mount/11-rsync.sh \
-	tests/mount/12-tar.sh \
-	tests/mount/13-git.sh \
-	tests/mount/14-editors.sh \
-	tests/mount/15-rename-folder.sh \
-	tests/mount/16-walk.sh \
-	tests/mount/17-being-made.sh \
-	tests/mount/20-snapshot.sh tests/mount/21-times.sh tests/mount/22-versions.sh tests/mount/23-pins.sh \
-	tests/mount/24-authors.sh \
-	tests/mount/30-torn.sh \
-	tests/mount/31-inherited.sh \
-	tests/mount/32-threads.sh \
-	tests/mount/33-sqlite.sh tests/mount/33-sqlite-connections.sh \
-	tests/mount/34-many-open.sh \
-	tests/mount/40-permissions.sh \
-	tests/mount/41-xattr.sh \
-	tests/mount/42-special.sh \
-	tests/mount/43-posix.sh \
-	tests/mount/44-listing.sh \
-	tests/mount/45-names.sh \
-	tests/mount/46-snapshot-permissions.sh \
-	tests/mount/47-later-permissions.sh tests/mount/47-permissions-elsewhere.sh \
-	tests/mount/47-user-namespaces.sh \
-	tests/mount/48-follow.sh \
-	tests/mount/49-modes-elsewhere.sh tests/mount/49-moved-elsewhere.sh \
-	tests/mount/50-commands.sh \
-	tests/mount/51-inotify.sh \
-	tests/mount/52-watch.sh \
-	tests/mount/53-full-disk.sh \
-	tests/mount/54-conflicts.sh \
-	tests/mount/55-history.sh \
-	tests/mount/56-algorithms.sh tests/mount/56-limits.sh \
-	tests/mount/57-clients.sh \
-	tests/mount/58-etcdctl.sh \
-	tests/mount/59-users.sh \
-	tests/mount/60-backup.sh \
-	tests/mount/60-mounted-backup.sh \
-	tests/mount/61-released.sh \
-	tests/mount/62-segments.sh \
-	tests/mount/63-like-ext4.sh \
-	tests/mount/64-programs.sh \
-	tests/mount/65-large.sh \
-	tests/mount/66-locks.sh tests/mount/67-signals.sh \
-	tests/mount/68-boot.sh tests/mount/69-disks.sh tests/mount/70-recover.sh \
-	tests/mount/71-path-changes.sh tests/mount/72-founding.sh tests/mount/73-stops-by-itself.sh \
-	tests/mount/73-request-timeout.sh tests/mount/74-metrics.sh \
-	tests/mount/75-change-costs.sh \
-	tests/mount/79-store.sh tests/mount/25-kept-times.sh tests/mount/26-copy.sh tests/mount/49-removed-folder.sh \
-	tests/mount/76-coherence.sh tests/mount/77-rights.sh tests/mount/77-whole-files.sh \
-	tests/mount/80-kill.sh \
-	tests/mount/81-power.sh \
-	tests/mount/82-fleet-kills.sh \
-	tests/mount/83-exactly-once.sh \
-	tests/mount/84-killed-busy.sh tests/mount/84-stuck.sh \
-	tests/mount/85-remount.sh \
-	tests/mount/86-no-quorum.sh \
-	tests/mount/87-large-crashes.sh \
-	tests/mount/88-lock-faults.sh \
-	tests/mount/90-fleet-check.sh \
-	tests/mount/94-read-leases.sh
-dist_check_SCRIPTS += $(MOUNT_TESTS)
 EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/1e8569d.tar.xz \
 	tests/released/37763fe.tar.xz tests/released/f22810d.tar.xz tests/released/07ce177c.tar.xz \
 	tests/released/13e14e7b.tar.xz \
@@ -134,7 +62,6 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
 	tests/mount/namespaces.py tests/mount/claim.py tests/mount/connections.py tests/mount/kept.py \
 	tests/mount/permissions.py
-TESTS += $(MOUNT_TESTS)
 
 # The cost of 1,000 small changes in log and quota, for files of each size.
 EXTRA_DIST += tests/mount/change_costs.py
@@ -149,6 +76,7 @@ change-costs: concordfs
 ROUNDS = 300
 soak_environment = SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' MOUNT_TEST_SECONDS=86400
 soak = $(soak_environment) $(SHELL) $(srcdir)/tests/mount/crash-loop
+MOUNT_TESTS = $(sort $(filter tests/mount/%,$(SCRIPT_TESTS)))
 .PHONY: mount-check mount-full kill-soak power-soak fleet-kills
 mount-check: all
 	$(MAKE) check TESTS='$(MOUNT_TESTS)'
@@ -168,11 +96,10 @@ power-soak: all $(check_PROGRAMS) $(check_DATA)
 # built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
 RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d 07ce177c 13e14e7b 9fc1aeb6
 OLD_CONCORDFS = $(RELEASES:%=released-%/concordfs)
+EXTRA_DIST += tests/released/build
 .PHONY: upgrade-check upgrade-check-certificates
 $(RELEASES:%=released-%/concordfs):
-	rm -rf $(@D) && $(MKDIR_P) $(@D)
-	git -C $(srcdir) archive $(@D:released-%=%) | tar -x -C $(@D)
-	cd $(@D) && autoreconf -i >build.out 2>&1 && ./configure -q CC='$(CC)' && $(MAKE) -s >>build.out
+	+@CC='$(CC)' CFLAGS='$(CFLAGS)' $(srcdir)/tests/released/build $(@D:released-%=%) $@
 upgrade-check-certificates: concordfs $(OLD_CONCORDFS)
 	@for old in $(abspath $(OLD_CONCORDFS)); do \
 	  echo "== upgrade with certificates from $$old"; \
@@ -187,3 +114,30 @@ upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS) upgrade-check-certificate
 	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old && \
 	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-sync $$old || exit 1; \
 	done
+
+# Tests of client mounts.
+EXTRA_DIST += tests/mount/client.sh tests/mount/folder_events.py tests/mount/order.py tests/mount/requests.py \
+	tests/mount/events.py \
+	tests/mount/calls.py tests/mount/sent.py
+
+FUZZ += tests/fuzz/fuzz_client
+tests_fuzz_fuzz_client_SOURCES = tests/fuzz/fuzz_client.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_client_LDADD = libfs.a libproto.a libbase.a
+tests_fuzz_fuzz_client_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+# Tests of mounts that outlive their daemon.
+UNIT += tests/unit/fs/test_table
+tests_unit_fs_test_table_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
+
+FUZZ += tests/fuzz/fuzz_carry
+tests_fuzz_fuzz_carry_SOURCES = tests/fuzz/fuzz_carry.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_carry_LDADD = libfs.a libproto.a libbase.a -lpthread
+tests_fuzz_fuzz_carry_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+EXTRA_DIST += tests/mount/outlive.py tests/mount/outlive_load.py tests/mount/outlive_readers.py \
+	tests/mount/deleted.py tests/mount/outlive_writers.py tests/mount/restarts.sh
+
+# 200 kills and 50 upgrades each, of a member's mount and of a client mount. It skips what has passed with this program.
+.PHONY: outlive-check
+outlive-check:
+	$(MAKE) mount-full MOUNT_FULL='$(filter $(addprefix tests/mount/,95-% 96-% 97-% 98-%),$(MOUNT_TESTS))'

@@ -19,49 +19,36 @@ RAFT_UNIT =
 UNIT += $(RAFT_UNIT)
 
 RAFT_UNIT += tests/unit/raft/test_raft_random
-tests_unit_raft_test_raft_random_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_random_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_wire
-tests_unit_raft_test_raft_wire_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_wire_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_print
-tests_unit_raft_test_raft_print_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_print_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_memory
-tests_unit_raft_test_raft_memory_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_memory_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_core
-tests_unit_raft_test_raft_core_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_core_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_config
-tests_unit_raft_test_raft_config_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_config_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_progress
-tests_unit_raft_test_raft_progress_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_progress_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_log
-tests_unit_raft_test_raft_log_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_log_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_election
-tests_unit_raft_test_raft_election_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_election_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_garbage
-tests_unit_raft_test_raft_garbage_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_raft_test_raft_garbage_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 # Etcd's conversations, which stand outside of this tree, and our own.
-RAFT_TALKS = tests/script/raft-conformance.sh tests/script/raft-scenarios.sh
-dist_check_SCRIPTS += $(RAFT_TALKS)
-TESTS += $(RAFT_TALKS)
 EXTRA_DIST += \
 	tests/script/raft/append_answer_after_term_change.txt \
 	tests/script/raft/apply_in_pages.txt \
@@ -128,9 +115,10 @@ bench-raft: tests/bench/bench_raft
 
 # The core's tests alone, and what they reach of it: all of it, or the target fails. Counted in a
 # build folder of its own, without optimisation, which would merge branches.
+RAFT_TALKS = $(filter tests/script/raft-%,$(SCRIPT_TESTS))
 .PHONY: check-raft cover-raft
 check-raft: tests/script/raft-script$(EXEEXT) $(RAFT_UNIT)
-	@$(MAKE) check-TESTS TESTS='$(RAFT_UNIT) $(RAFT_TALKS)' check_PROGRAMS= check_SCRIPTS=
+	@$(MAKE) check-TESTS TESTS='$(RAFT_UNIT) $(RAFT_TALKS)' check_PROGRAMS=
 cover-raft:
 	@test ! -d cover-raft || find cover-raft -name '*.gcda' -delete
 	@$(SHELL) $(srcdir)/contrib/variant cover-raft --enable-coverage CFLAGS='$(COVER_CFLAGS)' \

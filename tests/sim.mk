@@ -30,9 +30,6 @@ tests_sim_simulate_SOURCES = tests/sim/simulate.c tests/sim/door/sim_net.c tests
 tests_sim_simulate_LDADD = libsimdisk.a libsimhome.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) \
 	$(NET_LIBS) -lpthread
 
-# make check runs a few seeds, always the same ones.
-dist_check_SCRIPTS += tests/sim/seeds.sh
-TESTS += tests/sim/seeds.sh
 EXTRA_DIST += tests/sim/README.md tests/sim/check/README.md tests/sim/door/README.md tests/sim/fault/README.md \
 	tests/sim/world/README.md tests/sim/soak
 
@@ -80,45 +77,35 @@ sim-soak: tests/sim/simulate
 UNIT += tests/unit/cluster/test_forming
 tests_unit_cluster_test_forming_SOURCES = tests/unit/cluster/test_forming.c tests/sim/door/sim_home.c tests/sim/door/sim_folder.c \
 	tests/sim/door/sim_folder.h tests/sim/world/sim_host.c tests/sim/world/sim_host.h tests/sim/world/sim_join.c tests/sim/world/sim_join.h
-tests_unit_cluster_test_forming_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_forming_LDADD = libsimnet.a libsimdisk.a $(CLUSTER_LDADD)
 
 # Directed tests: whole members in constructed situations.
 check_LIBRARIES += libsimcluster.a
 libsimcluster_a_SOURCES = tests/unit/cluster/cluster_fixture.c tests/unit/cluster/cluster_fixture.h \
 	tests/sim/door/sim_home.c tests/sim/door/sim_folder.c tests/sim/world/sim_host.c tests/sim/world/sim_join.c
-libsimcluster_a_CFLAGS = $(UNIT_CFLAGS)
 DIRECTED_LDADD = libsimcluster.a $(tests_unit_cluster_test_forming_LDADD)
 
 UNIT += tests/unit/cluster/test_catching_up
-tests_unit_cluster_test_catching_up_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_catching_up_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_elections
-tests_unit_cluster_test_elections_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_elections_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_failover
-tests_unit_cluster_test_failover_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_failover_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_proposals
-tests_unit_cluster_test_proposals_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_proposals_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_read_leases
-tests_unit_cluster_test_read_leases_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_read_leases_LDADD = $(DIRECTED_LDADD)
 UNIT += tests/unit/cluster/test_reports
-tests_unit_cluster_test_reports_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_reports_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_startup
-tests_unit_cluster_test_startup_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_startup_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_sim_folder
 tests_unit_cluster_test_sim_folder_SOURCES = tests/unit/cluster/test_sim_folder.c tests/sim/door/sim_folder.c \
 	tests/sim/door/sim_folder.h
-tests_unit_cluster_test_sim_folder_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_sim_folder_LDADD = $(CLUSTER_LDADD)

@@ -3,9 +3,7 @@
 # sets and their storage
 noinst_HEADERS += tests/unit/fs/sync/sets_fixture.h
 UNIT += tests/unit/fs/sync/test_sets tests/unit/fs/sync/test_export
-tests_unit_fs_sync_test_sets_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_sync_test_sets_LDADD = libfs.a libbase.a $(OPENSSL_LIBS) $(CMOCKA_LIBS) -lpthread
-tests_unit_fs_sync_test_export_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_sync_test_export_LDADD = $(SIM_MOUNT_LDADD) $(OPENSSL_LIBS)
 
 FUZZ += tests/fuzz/fuzz_trees
@@ -17,23 +15,19 @@ tests_fuzz_fuzz_trees_LDFLAGS = $(FUZZ_LINK_FLAGS)
 INSTALLER_LDADD = libfs.a libproto.a libbase.a $(OPENSSL_LIBS) -lpthread
 noinst_HEADERS += tests/unit/fs/sync/installer_fixture.h
 UNIT += tests/unit/fs/sync/test_installer tests/unit/fs/sync/test_installer_model
-tests_unit_fs_sync_test_installer_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_sync_test_installer_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
 tests_unit_fs_sync_test_installer_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs,--wrap=linkat,--wrap=renameat2,--wrap=fgetxattr,--wrap=statx
-tests_unit_fs_sync_test_installer_model_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_sync_test_installer_model_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
 tests_unit_fs_sync_test_installer_model_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs
 
 UNIT += tests/unit/fs/sync/test_installer_access
-tests_unit_fs_sync_test_installer_access_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_sync_test_installer_access_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
 tests_unit_fs_sync_test_installer_access_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs,--wrap=openat,--wrap=renameat2,--wrap=linkat
 
 UNIT += tests/unit/fs/sync/test_installer_rules
-tests_unit_fs_sync_test_installer_rules_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_sync_test_installer_rules_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
 tests_unit_fs_sync_test_installer_rules_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs,--wrap=getpwnam
@@ -43,9 +37,6 @@ tests_fuzz_fuzz_sync_rules_SOURCES = tests/fuzz/fuzz_sync_rules.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_sync_rules_LDADD = libproto.a libbase.a
 tests_fuzz_fuzz_sync_rules_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
-dist_check_SCRIPTS += tests/script/sync-rules
-TESTS += tests/script/sync-rules
-
 FUZZ += tests/fuzz/fuzz_sync_manifest
 tests_fuzz_fuzz_sync_manifest_SOURCES = tests/fuzz/fuzz_sync_manifest.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_sync_manifest_LDADD = $(INSTALLER_LDADD)
@@ -54,8 +45,6 @@ tests_fuzz_fuzz_sync_manifest_LDFLAGS = $(FUZZ_LINK_FLAGS)
 check_PROGRAMS += tests/lossy/install-subject
 tests_lossy_install_subject_SOURCES = tests/lossy/install_subject.c
 tests_lossy_install_subject_LDADD = $(INSTALLER_LDADD)
-dist_check_SCRIPTS += tests/script/sync-faults
-TESTS += tests/script/sync-faults
 EXTRA_DIST += tests/lossy/sync_faults.py
 
 .PHONY: sync-faults
@@ -64,29 +53,25 @@ sync-faults: all tests/lossy/install-subject tests/lossy/lossy-restore tests/los
 
 # a renderer's input
 UNIT += tests/unit/fs/sync/test_source_folder
-tests_unit_fs_sync_test_source_folder_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_sync_test_source_folder_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
 tests_unit_fs_sync_test_source_folder_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=fstat,--wrap=fstatat,--wrap=objects_copy
-
-# the engine
-dist_check_SCRIPTS += tests/script/sync-engine
-TESTS += tests/script/sync-engine
-
-# the command
-dist_check_SCRIPTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts tests/script/sync-warnings
-TESTS += tests/script/sync-command tests/script/sync-local-files tests/script/sync-restarts tests/script/sync-warnings
-dist_check_SCRIPTS += tests/script/sync-dry-run
-TESTS += tests/script/sync-dry-run
-dist_check_SCRIPTS += tests/script/first-messages
-TESTS += tests/script/first-messages
-
-# real programs
-dist_check_SCRIPTS += tests/script/guide-sync tests/script/sync-haproxy tests/script/sync-preview
-TESTS += tests/script/guide-sync tests/script/sync-haproxy tests/script/sync-preview
 
 # the benchmark
 EXTRA_DIST += tests/bench/bench_sync.sh tests/bench/bench_sync.py
 .PHONY: bench-sync
 bench-sync: concordfs
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_sync.sh
+
+# Tests of --on-change and of mounts of a plain etcd.
+
+UNIT += tests/unit/fs/hook/test_ledger
+tests_unit_fs_hook_test_ledger_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS)
+
+UNIT += tests/unit/fs/hook/test_repeat_schedule
+tests_unit_fs_hook_test_repeat_schedule_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
+
+FUZZ += tests/fuzz/fuzz_transcript
+tests_fuzz_fuzz_transcript_SOURCES = tests/fuzz/fuzz_transcript.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_transcript_LDADD = libfs.a libproto.a libbase.a
+tests_fuzz_fuzz_transcript_LDFLAGS = $(FUZZ_LINK_FLAGS)

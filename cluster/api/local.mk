@@ -30,3 +30,22 @@ libcluster_a_SOURCES += \
 	cluster/api/watch.c \
 	cluster/api/watch_quota.c cluster/api/watch_quota.h \
 	cluster/api/watch_request.c cluster/api/watch_request.h
+
+# api/auth: passwords and tokens
+libcluster_a_SOURCES += \
+	cluster/api/auth/access.c cluster/api/auth/access.h \
+	cluster/api/auth/claims_jansson.c cluster/api/auth/claims.h \
+	cluster/api/auth/jwt.c cluster/api/auth/jwt.h \
+	cluster/api/auth/key_file.c cluster/api/auth/key_file.h \
+	cluster/api/auth/password.c cluster/api/auth/password.h \
+	cluster/api/auth/tokens.c cluster/api/auth/tokens.h
+
+# api/gateway: JSON gateway
+libcluster_a_SOURCES += \
+	cluster/api/gateway/gateway.c cluster/api/gateway/gateway.h \
+	cluster/api/gateway/gateway_internal.h \
+	cluster/api/gateway/json.h \
+	cluster/api/gateway/json_read_jansson.c \
+	cluster/api/gateway/json_write.c \
+	cluster/api/gateway/methods_pb.c \
+	cluster/api/gateway/schema_pb.c cluster/api/gateway/schema.h

@@ -1,3 +1,5 @@
+# The program as it is installed on whole systems.
+
 # The Debian package under a real systemd. Not part of "make check": it needs root, and downloads a Debian system once.
 EXTRA_DIST += tests/systemd
 CLEANFILES += systemd-root.tar* systemd-services.tar* systemd-selinux.tar*
@@ -6,3 +8,9 @@ systemd-check: concordfs$(EXEEXT)
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/systemd/run $(PARTS)
 selinux-check: concordfs$(EXEEXT)
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/systemd/selinux
+
+# The program on other systems. Not part of "make check": it needs root, and downloads Debian's packages once.
+EXTRA_DIST += tests/portable tests/run-parts
+.PHONY: portable-check
+portable-check: all
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' MAKE='$(MAKE)' $(srcdir)/tests/run-parts portable portable concordfs $(PARTS)
