@@ -8,6 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 
 static bool is_layout(struct bytes text)
 {
@@ -124,24 +125,15 @@ void terminal_print_line(FILE *to, const char *format, ...)
     free(line);
 }
 
-/* Uses no quotes if possible, '...' for printable text, and otherwise $'...' with octal escapes. */
+/* Uses no quotes if possible. */
 void terminal_shell_word(const char *word, struct buf *ret)
 {
-    struct buf shown = {0};
-    terminal_escape(bytes_of_text(word), TERMINAL_NAME, &shown);
-    bool is_printable = shown.size == strlen(word), is_plain = word[0] != '\0';
-    buf_release(&shown);
+    bool is_plain = word[0] != '\0';
     for (const char *at = word; *at; at++)
         is_plain &= isalnum((unsigned char)*at) || strchr("%+,-./:@_", *at);
-    buf_append(ret, bytes_of_text(is_plain ? " " : is_printable ? " '" : " $'"));
-    for (const unsigned char *at = (const unsigned char *)word; *at; at++) {
-        if (!is_printable && (*at < ' ' || *at > '~' || *at == '\'' || *at == '\\'))
-            buf_append_format(ret, "\\%03o", *at);
-        else if (*at == '\'')
-            buf_append(ret, BYTES_LITERAL("'\\''"));
-        else
-            buf_append_u8(ret, *at);
-    }
-    if (!is_plain)
-        buf_append_u8(ret, '\'');
+    buf_append_u8(ret, ' ');
+    if (is_plain)
+        buf_append(ret, bytes_of_text(word));
+    else
+        text_shell_quote(word, ret);
 }

@@ -1,5 +1,5 @@
 /* Removes what editors and shells add to typed text: byte order marks and CR LF line ends. Results
- * borrow from the arguments. Pure. */
+ * borrow from the arguments. Also quotes text for a shell. Pure. */
 #ifndef PROTO_TEXT_H
 #define PROTO_TEXT_H
 
@@ -11,5 +11,7 @@ struct bytes text_skip_bom(struct bytes text);
 struct bytes text_strip_line(struct bytes line);
 /* Returns true if text has a NUL byte or begins with a UTF-16 byte order mark. */
 bool text_is_binary(struct bytes text);
+/* Appends word as '...' if it is printable, and otherwise as $'...' with octal escapes. */
+void text_shell_quote(const char *word, struct buf *ret);
 
 #endif
