@@ -47,6 +47,23 @@ static void test_members_in_any_order(void **state)
 
 /* A change that was crossed out, one that carries only a context, one about somebody unknown, and
  * one that asks for what is so already: nothing. */
+static void test_change_without_a_core(void **state)
+{
+    (void)state;
+    const struct raft_conf_change add = {.count = 1, .changes = {{RAFT_CHANGE_ADD_LEARNER, 2}}};
+    const struct raft_conf_change remove = {.count = 1, .changes = {{RAFT_CHANGE_REMOVE, 1}}};
+    struct raft_conf_state config = {.voters = {1, {1}}};
+    assert_ok(raft_conf_state_apply(&config, &add));
+    assert_err(raft_conf_state_apply(&config, &remove), INVALID); /* the last voter */
+    struct tracker tracker;
+    restore(&tracker, config);
+    assert_configuration(&tracker, "voters=(1) learners=(2)");
+
+    struct raft_conf_state unsound = {.voters = {1, {1}}, .learners = {1, {1}}};
+    assert_err(raft_conf_state_apply(&unsound, &add), INVALID);
+    assert_int_equal(unsound.learners.count, 1);
+}
+
 static void test_changes_without_effect(void **state)
 {
     (void)state;
@@ -238,6 +255,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_members_in_any_order),
+        cmocka_unit_test(test_change_without_a_core),
         cmocka_unit_test(test_changes_without_effect),
         cmocka_unit_test(test_promotion_and_demotion),
         cmocka_unit_test(test_two_voters_at_once),

@@ -2,6 +2,11 @@
  * over; copies of messages; looking in. */
 #include "tests/unit/raft/raft_fixture.h"
 
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include "tests/script/raft_print.h"
 #include "tests/unit/raft/message_types.h"
 
@@ -601,6 +606,28 @@ static void test_reads_of_one_voter(void **state)
     blob_unref(entry.payload);
 }
 
+/* A leader that asks itself is one voter of three, not two. */
+static void test_short_read_of_the_leader(void **state)
+{
+    struct fixture *fixture = *state;
+    struct entry entry = {.payload = blob_copy(BYTES_LITERAL("r"))};
+    struct raft_message request = {
+        .type = RAFT_MSG_READ_INDEX, .from = 1, .to = 1, .entries = &entry, .entry_count = 1};
+    struct raft_message ack = {
+        .type = RAFT_MSG_APP_RESP, .from = 2, .to = 1, .term = 1, .index = 1};
+    struct raft_ready ready;
+    fixture->config.short_read_index = true;
+    lead(fixture);
+    assert_ok(raft_step(fixture->raft, &ack));
+    settle(fixture);
+    assert_ok(raft_step(fixture->raft, &request));
+    assert_ok(raft_ready(fixture->raft, &ready));
+    assert_int_equal(ready.read_state_count, 0);
+    assert_int_equal(ready.message_count, 2);
+    assert_int_equal(ready.messages[0].type, RAFT_MSG_HEARTBEAT);
+    blob_unref(entry.payload);
+}
+
 /* --- copies and looking in -------------------------------------------------------------------- */
 
 static void test_clone(void **state)
@@ -647,6 +674,7 @@ static void test_status(void **state)
     raft_status(fixture->raft, &status);
     assert_int_equal(status.progress_count, 0);
     assert_int_equal(status.first_index, 1);
+    assert_int_equal(raft_last_index(fixture->raft), 0);
     assert_int_equal(raft_leader(fixture->raft), RAFT_NOBODY);
     assert_false(raft_committed_in_term(fixture->raft));
     raft_free(fixture->raft);
@@ -661,6 +689,7 @@ static void test_status(void **state)
     assert_int_equal(status.progress_count, 3);
     assert_int_equal(status.hard_state.commit, 1);
     assert_int_equal(status.progress[1].match, 1);
+    assert_int_equal(raft_last_index(fixture->raft), 1);
 }
 
 /* Counts what is sent to member 2, by type, until nothing is left to do. */
@@ -675,6 +704,59 @@ static size_t sent_to_follower(struct fixture *fixture, enum raft_message_type t
         handle(fixture, &ready);
     }
     return count;
+}
+
+static void test_new_heartbeat_interval(void **state)
+{
+    struct fixture *fixture = *state;
+    lead(fixture);
+    uint32_t drawn = fixture->raft->randomized_timeout;
+    raft_set_timeouts(fixture->raft, 3, fixture->config.election_tick);
+    assert_int_equal(fixture->raft->randomized_timeout, drawn);
+    for (int tick = 1; tick <= 6; tick++) {
+        assert_ok(raft_tick(fixture->raft));
+        assert_int_equal(sent_to_follower(fixture, RAFT_MSG_HEARTBEAT), tick % 3 == 0);
+    }
+}
+
+static void test_new_election_timeout(void **state)
+{
+    struct fixture *fixture = *state;
+    int ticks = 0;
+    start(fixture);
+    raft_set_timeouts(fixture->raft, 1, 100);
+    for (; ticks < 200 && raft_role(fixture->raft) == RAFT_FOLLOWER; ticks++)
+        assert_ok(raft_tick(fixture->raft));
+    assert_in_range(ticks, 100, 199);
+}
+
+/* Returns true if a tick aborts in a copy of this process whose core has too many reads. */
+static bool tick_notices_damage(struct raft *raft)
+{
+    int status;
+    pid_t child = fork();
+    assert_true(child >= 0);
+    if (child == 0) {
+        prctl(PR_SET_DUMPABLE, 0); /* no core file */
+        close(STDERR_FILENO);      /* a failed CHECK in the output means a failed test */
+        raft->reads.count = RAFT_READS_MAX + 1;
+        _exit(raft_tick(raft) != ERR_OK);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    return WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT;
+}
+
+static void test_calls_are_verified_on_request(void **state)
+{
+    struct fixture *fixture = *state;
+    bool was_on = verify_is_on;
+    start(fixture);
+    for (int is_on = 0; is_on <= 1; is_on++) {
+        verify_is_on = is_on;
+        assert_ok(raft_tick(fixture->raft));
+        assert_int_equal(tick_notices_damage(fixture->raft), is_on);
+    }
+    verify_is_on = was_on;
 }
 
 static void test_configuration_is_current(void **state)
@@ -835,8 +917,12 @@ int main(void)
         TEST(test_late_storage_answers),
         TEST(test_snapshot_over_snapshot),
         TEST(test_reads_of_one_voter),
+        TEST(test_short_read_of_the_leader),
         TEST(test_clone),
         TEST(test_status),
+        TEST(test_new_heartbeat_interval),
+        TEST(test_new_election_timeout),
+        TEST(test_calls_are_verified_on_request),
         TEST(test_configuration_is_current),
         TEST(test_no_snapshot_now),
         TEST(test_one_entry_at_a_time),
