@@ -1,5 +1,4 @@
 /* concordfs status, stop: prints the state of a member; stops it. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -74,21 +73,6 @@ static const struct option_row stop_options[] = {
     {0},
 };
 
-/* The mount counts them, too; but only the member has answered. */
-static void add_conflicts(const struct status_writer *to)
-{
-    struct bytes data = status_find(buf_bytes(to->text), "data");
-    char *path = mem_xformat("%.*s/conflicts", (int)data.size, (const char *)data.data);
-    size_t count = 0;
-    DIR *dir = opendir(path);
-    for (const struct dirent *entry; dir && (entry = readdir(dir)) != NULL;)
-        count += entry->d_name[0] != '.';
-    if (dir)
-        closedir(dir);
-    status_write_conflicts(to, count);
-    free(path);
-}
-
 /* Returns the report of a status response in arena, where it outlives the next request. */
 static struct status_report *keep_report(const struct socket_response *response, struct arena *arena)
 {
@@ -116,7 +100,7 @@ static int ask_status(const struct remote_options *where, bool is_json, bool is_
         buf_append(&text, response.status);
         status.report = is_json ? keep_report(&response, &arena) : report_with_codes(response.report, response.status, &arena);
         if (!where->endpoints)
-            add_conflicts(&status);
+            summary_add_conflicts(&status);
     }
     request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
     bool has_members = !status_is_of_client(buf_bytes(&text)) && !status_is_of_backup(buf_bytes(&text));

@@ -1,4 +1,4 @@
-/* The problems in a status, and their remedies. The web page has the same ones in problems.js. */
+/* The problems in a status, and their remedies, for a terminal and for the web page. */
 #include <ctype.h>
 #include <inttypes.h>
 
@@ -97,6 +97,8 @@ static void add_uncoded(struct summary *summary, const struct status_field *fiel
     for (size_t i = 0; i < ARRAY_COUNT(notices); i++)
         if (strcmp(name, notices[i].name) == 0)
             add_sentence(summary, SUMMARY_WARNING, notices[i].title, field, notices[i].advice);
+    if (strcmp(name, "damaged members") == 0)
+        summary_repeat_remedy(summary, "", "verify");
 }
 
 /* Shortened history is reported for weeks, but it is a problem only while space is still scarce. */
@@ -126,6 +128,7 @@ static void add_field(struct summary *summary, const struct status_field *field)
     case STATUS_PROBLEM_STORE_DAMAGED:
         add_sentence(summary, SUMMARY_ERROR, "", field,
                      " Run \"concordfs verify\" on a member to check and repair all of them.");
+        summary_repeat_remedy(summary, "", "verify");
         break;
     case STATUS_PROBLEM_HISTORY_QUOTA:
         if (summary_number(summary, "quota_used") <= summary_number(summary, "quota_limit") / 2)
@@ -163,6 +166,8 @@ static void check_quorum(struct summary *summary)
                             ? "First correct the address of this member."
                             : "Start the other members, and check the network. Only if most voters "
                               "are lost for good, see \"concordfs recover --help\".");
+    if (!summary_line(summary, "no address"))
+        summary_repeat_remedy(summary, "In that case, stop this member and run:", "recover");
 }
 
 static void add_missing(struct summary *summary, const struct status_member *member)

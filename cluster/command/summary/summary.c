@@ -1,5 +1,6 @@
 #include "cluster/command/summary/summary_internal.h"
 
+#include <dirent.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -33,54 +34,90 @@ uint64_t summary_number(const struct summary *summary, const char *name)
     return field ? field->number : 0;
 }
 
+/* The mount counts them, too; but only the member has answered. */
+void summary_add_conflicts(const struct status_writer *status)
+{
+    struct bytes data = status_find(buf_bytes(status->text), "data");
+    char *path = mem_xformat("%.*s/conflicts", (int)data.size, (const char *)data.data);
+    size_t count = 0;
+    DIR *dir = opendir(path);
+    for (const struct dirent *entry; dir && (entry = readdir(dir)) != NULL;)
+        count += entry->d_name[0] != '.';
+    if (dir)
+        closedir(dir);
+    status_write_conflicts(status, count);
+    free(path);
+}
+
 /* ---- paragraphs ---- */
 
 /* Appends label in a column of LABEL_WIDTH, which it must not exceed, and the text wrapped beside
  * it. */
-__attribute__((format(printf, 3, 0))) static void append_paragraph(
-    const char *color, const char *label, const char *format, va_list arguments, struct buf *ret)
+static void append_paragraph(const char *color, const char *label, const char *text,
+                             struct buf *ret)
 {
-    char *text = mem_xvformat(format, arguments);
     style_append(color, bytes_of_text(label), ret);
     buf_append_format(ret, "%*s", LABEL_WIDTH - (int)strlen(label), "");
     style_append_wrapped(LABEL_WIDTH, bytes_of_text(text), ret);
-    free(text);
+}
+
+static void append_problem(const struct summary_problem *problem, struct buf *ret)
+{
+    bool is_error = problem->level == SUMMARY_ERROR;
+    append_paragraph(is_error ? COLOR_RED : COLOR_YELLOW, is_error ? "Error" : "Warning",
+                     problem->text, ret);
+    if (!problem->command || problem->is_remedy_in_text)
+        return;
+    append_paragraph(COLOR_NONE, "", problem->advice, ret);
+    buf_append_format(ret, "%*s  ", LABEL_WIDTH, "");
+    style_append(COLOR_CYAN, bytes_of_text(problem->command), ret);
+    buf_append_u8(ret, '\n');
 }
 
 void summary_add_fact(struct summary *summary, const char *label, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    append_paragraph(COLOR_BOLD, label, format, arguments, &summary->facts);
+    char *text = mem_xvformat(format, arguments);
     va_end(arguments);
+    append_paragraph(COLOR_BOLD, label, text, &summary->facts);
+    free(text);
 }
 
 void summary_add_problem(struct summary *summary, enum summary_level level, const char *format, ...)
 {
-    bool is_error = level == SUMMARY_ERROR;
     va_list arguments;
     va_start(arguments, format);
-    append_paragraph(is_error ? COLOR_RED : COLOR_YELLOW, is_error ? "Error" : "Warning", format,
-                     arguments, &summary->problems[level]);
+    char *text = mem_xvformat(format, arguments);
     va_end(arguments);
-    summary->last_level = level;
+    struct summary_problem **link = &summary->problems;
+    while (*link && (*link)->level <= level)
+        link = &(*link)->next;
+    struct summary_problem *problem = ARENA_NEW(summary->status->arena, struct summary_problem);
+    *problem = (struct summary_problem){
+        .next = *link, .level = level, .text = summary_string(summary, bytes_of_text(text))};
+    *link = summary->last_problem = problem;
     summary->problem_count++;
+    free(text);
 }
 
 void summary_add_remedy(struct summary *summary, const char *advice, const char *words,
                         const char *operand)
 {
-    struct buf *text = &summary->problems[summary->last_level], command = {0};
+    struct buf command = {0};
     buf_append_format(&command, "concordfs %s", words);
     if (operand)
         terminal_shell_word(operand, &command);
     buf_append(&command, buf_bytes(&summary->server_option));
-    buf_append_format(text, "%*s", LABEL_WIDTH, "");
-    style_append_wrapped(LABEL_WIDTH, bytes_of_text(advice), text);
-    buf_append_format(text, "%*s  ", LABEL_WIDTH, "");
-    style_append(COLOR_CYAN, buf_bytes(&command), text);
-    buf_append_u8(text, '\n');
+    summary->last_problem->advice = summary_string(summary, bytes_of_text(advice));
+    summary->last_problem->command = summary_string(summary, buf_bytes(&command));
     buf_release(&command);
+}
+
+void summary_repeat_remedy(struct summary *summary, const char *advice, const char *words)
+{
+    summary_add_remedy(summary, advice, words, NULL);
+    summary->last_problem->is_remedy_in_text = true;
 }
 
 /* ---- the whole ---- */
@@ -116,7 +153,8 @@ static bool gather(struct summary *summary, struct client *client,
         summary_add_problem(summary, SUMMARY_ERROR, "%s", err.text);
         return false;
     }
-    if (!verdict.is_healthy && !summary->problems[SUMMARY_ERROR].size)
+    bool has_error = summary->problems && summary->problems->level == SUMMARY_ERROR;
+    if (!verdict.is_healthy && !has_error)
         summary_add_problem(summary, SUMMARY_ERROR, "The health check fails: %s", verdict.reason);
     if (verdict.is_healthy && summary->members)
         summary_read_hosts(summary, client);
@@ -132,8 +170,8 @@ static void format_summary(const struct summary *summary, bool is_healthy, struc
         buf_append_format(ret, ", with %zu warning%s", summary->problem_count,
                           summary->problem_count == 1 ? "" : "s");
     buf_append_format(ret, summary->problem_count ? "\n\n" : "\n");
-    for (size_t i = 0; i < SUMMARY_LEVEL_COUNT; i++)
-        buf_append(ret, buf_bytes(&summary->problems[i]));
+    for (const struct summary_problem *each = summary->problems; each; each = each->next)
+        append_problem(each, ret);
     buf_append_u8(ret, '\n');
     buf_append(ret, buf_bytes(&summary->facts));
     buf_append_u8(ret, '\n');
@@ -145,6 +183,19 @@ static size_t count_lines(struct bytes text)
     for (size_t i = 0; i < text.size; i++)
         count += text.data[i] == '\n';
     return count;
+}
+
+const struct summary_problem *summary_list_problems(const struct status_writer *status,
+                                                    const struct status_member *members,
+                                                    const char *data)
+{
+    struct summary summary = {
+        .text = buf_bytes(status->text), .status = status->report, .members = members};
+    terminal_shell_word("--data", &summary.server_option);
+    terminal_shell_word(data, &summary.server_option);
+    summary_find_problems(&summary);
+    buf_release(&summary.server_option);
+    return summary.problems;
 }
 
 void summary_print(struct client *client, const struct remote_options *where,
@@ -161,8 +212,6 @@ void summary_print(struct client *client, const struct remote_options *where,
         buf_append_format(&output, "Add --long to see all values.\n");
     (void)fwrite(output.data, 1, output.size, stdout);
     buf_release(&output);
-    for (size_t i = 0; i < SUMMARY_LEVEL_COUNT; i++)
-        buf_release(&summary.problems[i]);
     buf_release(&summary.facts);
     buf_release(&summary.server_option);
 }

@@ -1,18 +1,17 @@
-/* A summary while it is put together. Its functions escape and wrap the text that they get. */
+/* A summary while it is put together. Its functions take text that is not escaped. */
 #ifndef CLUSTER_COMMAND_SUMMARY_SUMMARY_INTERNAL_H
 #define CLUSTER_COMMAND_SUMMARY_SUMMARY_INTERNAL_H
 
 #include "cluster/command/summary/summary.h"
-
-enum summary_level { SUMMARY_ERROR, SUMMARY_WARNING, SUMMARY_LEVEL_COUNT };
 
 struct summary {
     struct bytes text; /* of the status */
     const struct status_report *status;
     const struct status_member *members; /* see member_table_read; NULL: unknown */
     struct buf server_option;            /* directs a suggested command to the same server */
-    struct buf problems[SUMMARY_LEVEL_COUNT], facts;
-    enum summary_level last_level; /* of the problem that a remedy continues */
+    struct buf facts;
+    struct summary_problem *problems;     /* errors first */
+    struct summary_problem *last_problem; /* the one that a remedy continues */
     size_t problem_count;
 };
 
@@ -31,6 +30,9 @@ void summary_add_problem(struct summary *summary, enum summary_level level, cons
  * for a shell, and may be NULL. */
 void summary_add_remedy(struct summary *summary, const char *advice, const char *words,
                         const char *operand);
+/* The same for a command that the text of the problem already names. The web page offers it for
+ * copying. */
+void summary_repeat_remedy(struct summary *summary, const char *advice, const char *words);
 
 void summary_find_facts(struct summary *summary); /* adds the lines such as "Revision" (facts.c) */
 void summary_find_problems(struct summary *summary); /* adds the errors and warnings (problems.c) */
