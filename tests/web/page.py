@@ -31,6 +31,11 @@ ODD_SHOWN = "it's \"$(touch x)\" &=#%zz?\\xff\\xc3\\x0a" + HTML
 SEARCH_S = 1.5  # WEB_SEARCH_MS: a page ends early when its search has taken this long
 
 
+def kill_keeper(mount: Path) -> None:
+    lines = (mount / ".fs/status").read_text().splitlines()
+    os.kill(int(dict(line.split(": ", 1) for line in lines)["keeper"]), signal.SIGKILL)
+
+
 class Test:
     """The steps share one cluster and one browser, and later ones use the files of earlier ones."""
 
@@ -38,12 +43,12 @@ class Test:
         self.program, self.work = program, work
         self.app = work / "b/mnt/app"
         self.has_quorum = True
-        self.server, self.address = self.start_server()
+        self.server, self.address = self.start_server(self.work / "a/mnt")
         self.browser = Browser(work / "browser")
 
-    def start_server(self, *options: str) -> tuple[subprocess.Popen[str], str]:
-        command = [str(self.program), "web", "--token-file", str(self.work / "token"), *options]
-        server = subprocess.Popen([*command, self.work / "a/mnt"], stdout=subprocess.PIPE, text=True)
+    def start_server(self, mount: Path) -> tuple[subprocess.Popen[str], str]:
+        command = [str(self.program), "web", "--token-file", str(self.work / "token"), str(mount)]
+        server = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         assert server.stdout
         return server, server.stdout.readline().strip()
 
@@ -480,32 +485,11 @@ class Test:
         assert self.browser.evaluate("document.querySelector('td').offsetWidth") > 150
         self.browser.resize(1280, 800)
 
-    def names_a_member_that_is_low_on_disk(self) -> None:
-        status = json.loads(self.api("status"))
-        status["fields"].append(["low on disk", "c"])
+    def warns_of_locked_out_hosts(self) -> None:
         problems = self.open("cluster").evaluate(
-            f"import('./problems.js').then(module => module.problemsOf({json.dumps(status)}))"
+            "import('./problems.js').then(module =>"
+            f" module.problemsOfHosts({self.api('status')}, [{{state: 'locked-out', warnings: []}}]))"
         )
-        (problem,) = (each for each in problems if "nearly full disk: c." in each["text"])
-        assert problem["advice"].startswith("Free space")
-
-    def advises_by_codes(self) -> None:
-        status = json.loads(self.api("status"))
-        status["fields"].append(["alarm", "other words", "quota_full"])
-        problems = self.open("cluster").evaluate(
-            f"import('./problems.js').then(module => module.problemsOf({json.dumps(status)}))"
-        )
-        assert "config set quota" in str(problems), problems
-
-    def warns_of_expiry(self) -> None:
-        status = json.loads(self.api("status"))
-        status["fields"].append(["expiry", "a certificate expires", None])
-        text = json.dumps(status)
-        problems = self.open("cluster").evaluate(
-            f"import('./problems.js').then(module => [module.problemsOf({text}),"
-            f" module.problemsOfHosts({text}, [{{state: 'locked-out', warnings: []}}])])"
-        )
-        assert "A certificate expires." in str(problems), problems
         assert "1 host is locked out" in str(problems), problems
 
     def explains_a_waiting_rollout(self) -> None:
@@ -519,8 +503,7 @@ class Test:
 
     def shows_a_disconnected_host(self) -> None:
         # Kill the keeper first, or it would restart the daemon. The socket tells the daemon's pid.
-        lines = (self.work / "web1/.fs/status").read_text().splitlines()
-        os.kill(int(dict(line.split(": ", 1) for line in lines)["keeper"]), signal.SIGKILL)
+        kill_keeper(self.work / "web1")
         with socket.socket(socket.AF_UNIX) as daemon:
             daemon.connect(str(self.work / "web1.data/sock"))
             os.kill(daemon.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED), signal.SIGKILL)
@@ -531,11 +514,12 @@ class Test:
     def shows_lost_members(self) -> None:
         page = self.open("cluster")
         self.kill("c")
-        page.wait_for(".problems li", "Member c does not respond", "concordfs member remove c")
+        page.wait_for(".problems li", "Member c has not responded", "concordfs member remove c --data")
         page.wait_for("tbody tr", "c", "missing")
         self.kill("b")
         self.has_quorum = False
         page.wait_for("#banner", "No quorum")
+        page.wait_for(".problems li.urgent:first-child", "no quorum", "concordfs recover --data")
         self.open("hosts").wait_for(".state", "without a quorum")
         self.open("files?path=/app/conf").wait_for(".patch", "port = 81")
         self.open("history?since=1h").wait_for(".timeline > li", "/app/conf")
@@ -548,11 +532,40 @@ class Test:
         self.server.terminate()
         assert self.server.wait() == 0
         self.browser.wait_for("#banner", "Connection lost")
-        self.server, address = self.start_server()
+        self.server, address = self.start_server(self.work / "a/mnt")
         assert address == self.address
         self.browser.wait_for("#banner", "No quorum")
         self.kill("a")
         self.browser.wait_for("#banner", "The member does not respond")
+
+    def shows_the_problems_of_status(self) -> None:
+        """Uses a member of its own, because those of the cluster have no keeper."""
+        mount, data = self.work / "alone", self.work / "alone <img src=x>"
+        mount.mkdir()
+        subprocess.run([self.program, "mount", "--data", data, "-o", "restart=on", mount], check=True)
+        try:
+            self.server.terminate()
+            self.server.wait()
+            self.server, self.address = self.start_server(mount)
+            page = self.open("cluster")
+            page.wait_for(".healthy", "Healthy")
+            kill_keeper(mount)
+            page.wait_for(".problems li", "restarts the daemon after a crash has ended")
+            page.wait_for("#state", "needs attention")
+            (data / "conflicts").mkdir(exist_ok=True)
+            (data / "conflicts/kept").touch()
+            page.wait_for(".problems li", "1 file could not be saved", "concordfs conflicts --data")
+            subprocess.run([self.program, "config", "set", "quota", "1M", "--data", data], check=True)
+            for size in (60000, 4000):
+                for number in range(50):
+                    put = [str(self.program), "put", f"--data={data}", f"/{size}-{number}"]
+                    if subprocess.run(put, input=bytes(size), capture_output=True).returncode:
+                        break
+            command = f"concordfs config set quota SIZE --data '{data}'"
+            page.wait_for(".problems li.urgent:first-child", "The quota is full", command)
+            assert not page.texts("main img")
+        finally:
+            subprocess.run([self.program, "stop", data], check=True)
 
 
 def main() -> None:
@@ -586,14 +599,13 @@ def main() -> None:
             test.shows_rollouts,
             test.explains_a_waiting_rollout,
             test.fits_a_narrow_window,
-            test.names_a_member_that_is_low_on_disk,
-            test.advises_by_codes,
-            test.warns_of_expiry,
+            test.warns_of_locked_out_hosts,
             test.shows_a_warning,
             test.shows_a_disconnected_host,
             test.shows_lost_members,
             test.has_a_clean_console,
             test.survives_a_lost_connection,
+            test.shows_the_problems_of_status,
         ):
             print("it", step.__name__.replace("_", " "), flush=True)
             step()

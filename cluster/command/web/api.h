@@ -2,7 +2,7 @@
  * "hosts" work without a quorum. page/types.d.ts describes the responses; they are no public
  * interface.
  *
- *     status                                    the member, its peers and its metrics
+ *     status                                    the member, its peers, problems and metrics
  *     activity  step                            revisions in each of 60 steps of so many seconds
  *     hosts
  *     log       path author since until limit   a page of revisions

@@ -9,6 +9,7 @@
 #include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/member_table.h"
 #include "cluster/command/report.h"
+#include "cluster/command/summary/summary.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/web/call_jansson.h"
@@ -71,6 +72,21 @@ static json_t *members_of(const struct status_member *list)
     return members;
 }
 
+static json_t *problems_of(const struct summary_problem *list)
+{
+    json_t *problems = json_array();
+    for (const struct summary_problem *problem = list; problem; problem = problem->next) {
+        json_t *entry = json_pack("{sb so}", "isUrgent", problem->level == SUMMARY_ERROR, "text",
+                                  web_line(bytes_of_text(problem->text)));
+        if (problem->command) {
+            json_object_set_new(entry, "advice", web_line(bytes_of_text(problem->advice)));
+            json_object_set_new(entry, "command", web_line(bytes_of_text(problem->command)));
+        }
+        json_array_append_new(problems, entry);
+    }
+    return problems;
+}
+
 /* Returns the whole HTTP response, or as much of it as arrives in time. */
 static json_t *read_metrics(const struct web_call *call)
 {
@@ -100,12 +116,19 @@ enum err_code web_status(struct web_call *call)
     if (code || !response.report)
         return code ? code : err_set(&call->err, ERR_INVALID, "the member is too old");
     struct arena arena = {0};
-    const struct status_report *status =
-        report_with_codes(response.report, response.status, &arena);
-    json_object_set_new(call->response, "fields", fields_of(status));
+    struct buf text = {0};
+    struct status_writer status = {
+        .text = &text, .report = report_with_codes(response.report, response.status, &arena)};
+    buf_append(&text, response.status);
+    json_object_set_new(call->response, "fields", fields_of(status.report));
+    summary_add_conflicts(&status);
     const struct status_member *members = NULL;
-    if (!(code = member_table_read(&call->client, status, &arena, &members, &call->err)))
+    if (!(code = member_table_read(&call->client, status.report, &arena, &members, &call->err))) {
         json_object_set_new(call->response, "members", members_of(members));
+        json_object_set_new(call->response, "problems",
+                            problems_of(summary_list_problems(&status, members, call->data)));
+    }
+    buf_release(&text);
     arena_release(&arena);
     if (code)
         return code;

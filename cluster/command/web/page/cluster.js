@@ -5,7 +5,7 @@ import {bytes, clock, counted, duration, moment, number} from "./format.js";
 import {SAMPLED_MS, metric, samples} from "./metrics.js";
 import {badge, card, command, remedies, table} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
-import {problemsOf, problemsOfHosts, problemsOfRollouts} from "./problems.js";
+import {problemsOfHosts, problemsOfRollouts} from "./problems.js";
 import {address} from "./route.js";
 
 const HOSTS_EVERY_MS = 5000, HOSTS_WAIT_MS = 700;
@@ -30,12 +30,21 @@ async function refreshHosts(context) {
   await Promise.race([done, new Promise(resolve => setTimeout(resolve, HOSTS_WAIT_MS))]);
 }
 
+/**
+ * Emphasizes the first sentence, because further ones give advice.
+ * @param {string} text
+ */
+function headline(text) {
+  const end = `${text}. `.indexOf(". ") + 1;
+  return [tag("strong", text.slice(0, end)), text.slice(end)];
+}
+
 /** @param {Problem[]} problems */
 function summary(problems) {
   if (!problems.length)
     return tag("p.healthy", tag("strong", "Healthy."), " All members respond, and there is no alarm.");
   return tag("ul.problems", problems.map(problem => tag(problem.isUrgent ? "li.urgent" : "li",
-    tag("p", tag("strong", problem.text), " ", problem.link && [element("a", {href: problem.link}, "Show them."), " "],
+    tag("p", headline(problem.text), " ", problem.link && [element("a", {href: problem.link}, "Show them."), " "],
       problem.advice),
     problem.command && command(problem.command), remedies(problem.remedies || []))));
 }
@@ -163,8 +172,7 @@ export const cluster = {
     await refreshHosts(context);
     const activity = await request("activity", {step: String(span.stepS)}, context);
     return [
-      summary([...problemsOf(status), ...problemsOfHosts(status, fleet.hosts),
-        ...problemsOfRollouts(fleet.rollouts)]),
+      summary([...status.problems, ...problemsOfHosts(status, fleet.hosts), ...problemsOfRollouts(fleet.rollouts)]),
       figures(status),
       tag("div.columns", members(status), space(status), saves(activity, span), latency()),
     ];

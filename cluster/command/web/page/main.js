@@ -10,7 +10,6 @@ import {history} from "./history.js";
 import {hosts} from "./hosts.js";
 import {sample} from "./metrics.js";
 import {badge, buttonLink, state} from "./parts.js";
-import {problemsOf} from "./problems.js";
 import {address, currentRoute, encode} from "./route.js";
 
 const POLL_MS = 1500, PATIENCE_MS = 20000, NOTICE_MS = 2000, SCROLL_PAUSE_MS = 200;
@@ -33,7 +32,7 @@ let loaded = /** @type {{revision: unknown, time: number} | null} */ (null);
 
 /** @param {Status} status */
 function showStatus(status) {
-  const problems = problemsOf(status), self = status.members.find(member => member.isSelf);
+  const {problems} = status, self = status.members.find(member => member.isSelf);
   const hasQuorum = field(status, "quorum");
   heardAt = Date.now();
   main.classList.remove("stale");

@@ -48,6 +48,8 @@ interface Status {
   /** Those of "concordfs status"; a name may be repeated. */
   fields: [string, string | number | boolean | null, ProblemCode][];
   members: Member[];
+  /** Those of "concordfs status", without hosts and rollouts. Urgent ones are first. */
+  problems: Problem[];
   /** The data folder for a shell, after a space. */
   dataWord: string;
   metrics: string;
