@@ -1,5 +1,6 @@
 /* The codes of problems, as a member sends them and as they are derived for older ones. */
 #include "cluster/command/report.h"
+#include "cluster/command/summary/summary.h"
 #include "proto/level.h"
 #include "proto/status.h"
 #include "tests/test.h"
@@ -42,8 +43,34 @@ static void both_ways_give_the_same_codes(void **state)
     arena_release(&arena);
 }
 
+/* These are hard to bring about for the test of the web page, which shows this list. */
+static void problems_are_listed_with_errors_first(void **state)
+{
+    struct arena arena = {0};
+    struct buf text = {0};
+    struct status_writer status = {&text, status_report_new(&arena)};
+    (void)state;
+    status_write_flag(&status, "quorum", true, "yes");
+    status_write_text(&status, "low on disk", "c");
+    status_write_text(&status, "expiry", "a certificate expires");
+    status_write_text(&status, "alarm", "other words");
+    status_report_mark(status.report, STATUS_PROBLEM_QUOTA_FULL);
+
+    const struct summary_problem *problem = summary_list_problems(&status, NULL, "/a b");
+    assert_int_equal(problem->level, SUMMARY_ERROR);
+    assert_string_equal(problem->command, "concordfs config set quota SIZE --data '/a b'");
+    problem = problem->next;
+    assert_string_equal(problem->text, "Members with a nearly full disk: c. Free space there.");
+    problem = problem->next;
+    assert_string_equal(problem->text, "A certificate expires.");
+    assert_null(problem->next);
+    buf_release(&text);
+    arena_release(&arena);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(both_ways_give_the_same_codes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(both_ways_give_the_same_codes),
+                                       cmocka_unit_test(problems_are_listed_with_errors_first)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
