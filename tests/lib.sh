@@ -49,11 +49,21 @@
 #   remove_work                   removes it, unless KEEP=1
 #   pick_port                     sets $port to a free TCP port, another one at each call
 #   port_is_free PORT             tests whether nothing listens on it
+#
+# The daemons' logs: the files "log" and "log.1" anywhere in $work, and $work/*.log.
+#
+#   end_work [STATUS]             replaces remove_work in the EXIT trap of a test with daemons. It
+#                                 exits with 1 if a log has a sanitizer's report or a failed CHECK,
+#                                 and prints the logs if the test has failed. Without the test's exit
+#                                 STATUS, only "finish" and "skip" count as a good end
+#   keep_logs FOLDER              copies its logs for end_work, if it is outside $work or will be gone
+#   await_exits FOLDER            waits for its daemons that have been stopped; both of the above do
+#   has_report LOG                tests whether it has a sanitizer's report or a failed CHECK
 set -u
 export LC_ALL=C
 : "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${CI:=}" "${WAIT_S:=120}"
 program=${CONCORDFS:-$BUILDDIR/concordfs}
-checks=0 failures=0
+checks=0 failures=0 lib_exit_status=1
 
 # --- reporting ---
 
@@ -74,7 +84,8 @@ die() {
 finish() {
     on_finish
     echo "$checks checks, $failures failed"
-    exit $((failures > 0))
+    lib_exit_status=$((failures > 0))
+    exit "$lib_exit_status"
 }
 
 # --- requirements ---
@@ -82,6 +93,7 @@ finish() {
 skip() {
     [ "$CI" != true ] || die "cannot run here, and CI requires it: $*"
     printf 'skipped: %s\n' "$*"
+    lib_exit_status=77
     exit 77
 }
 need_command() {
@@ -123,6 +135,102 @@ pick_port() {
     port=$((lib_last_port + 1))
     until port_is_free "$port"; do port=$((port + 1)); done
     lib_last_port=$port
+}
+
+# --- the daemons' logs ---
+
+# The last is a failed CHECK in early releases, which some tests run.
+lib_reports='Sanitizer|runtime error|assertion failed: |this must hold and does not: '
+has_report() { grep -aqsE "$lib_reports" "$1"; }
+
+# Even a stat of a FUSE mount may hang, and find(1) makes one before it prunes. So this compares the
+# names first. It enters only the mounts that tests use as disks.
+lib_find_logs() ( # FOLDER
+    set +ef
+    cd -P "$1" 2>/dev/null || exit 0
+    lib_mounts=$(awk '!/ - (tmpfs|ext4|xfs|btrfs) / { gsub(/\\040/, " ", $5); printf "|%s|", $5 }' /proc/self/mountinfo)
+    lib_walk "$PWD" 0 "$lib_mounts"
+)
+lib_walk() { # FOLDER DEPTH AVOIDED
+    for lib_path in "$1"/* "$1"/.[!.]*; do
+        case $3 in *"|$lib_path|"*) continue ;; esac
+        if [ -L "$lib_path" ]; then
+            continue
+        elif [ -d "$lib_path" ]; then
+            [ "$2" -ge 10 ] || lib_walk "$lib_path" $(($2 + 1)) "$3"
+        else
+            case $2:$lib_path in */log | */log.1 | 0:*.log) [ ! -f "$lib_path" ] || printf '%s\n' "$lib_path" ;; esac
+        fi
+    done
+}
+
+# "stop" and "umount" return when the data folder is unlocked. LeakSanitizer reports later, when the
+# daemon or its keeper exits.
+lib_have_exited() { # LOGS
+    # shellcheck disable=SC2044 # the names have no spaces
+    for lib_stream in $(find /proc/[0-9]*/fd/2 -maxdepth 0 -lname '*/log' 2>/dev/null); do
+        grep -qs concordfs "${lib_stream%/fd/2}/comm" || continue
+        while IFS= read -r lib_log; do
+            # shellcheck disable=SC3013 # dash and BusyBox have -ef
+            if [ "$lib_stream" -ef "$lib_log" ] && [ -f "${lib_log%/*}/lock" ]; then
+                ! flock -sn "${lib_log%/*}/lock" true || return 1
+            fi
+        done <<END
+$1
+END
+    done
+}
+# A killed daemon can remain in the kernel, so the end of the wait is no failure.
+lib_await_exits() { # LOGS
+    lib_read_clock
+    lib_poll $((lib_now_s + 20)) lib_have_exited "$1" || :
+}
+await_exits() { lib_await_exits "$(lib_find_logs "$1")"; }
+lib_final_logs() { # FOLDER
+    lib_logs=$(lib_find_logs "$1")
+    lib_await_exits "$lib_logs"
+    [ -z "$lib_logs" ] || printf '%s\n' "$lib_logs"
+}
+
+keep_logs() {
+    lib_final_logs "$1" | while IFS= read -r lib_log; do
+        lib_copy=$(mktemp -d "$work/kept-XXXXXX")/$(printf %s "${lib_log#"$work"/}" | tr / _)
+        mkdir "$lib_copy" && cp "$lib_log" "$lib_copy/log"
+    done
+}
+
+# Leaves out empty logs, and copies.
+lib_distinct() {
+    lib_seen=
+    while IFS= read -r lib_log; do
+        [ -s "$lib_log" ] || continue
+        lib_sum="|$(cksum <"$lib_log")|"
+        case $lib_seen in *"$lib_sum"*) continue ;; esac
+        lib_seen=$lib_seen$lib_sum
+        printf '%s\n' "$lib_log"
+    done
+}
+end_work() {
+    lib_logs=$(lib_final_logs "$work" | lib_distinct)
+    lib_found=$(printf '%s\n' "$lib_logs" | while IFS= read -r lib_log; do
+        has_report "$lib_log" || continue
+        printf 'wrong: a daemon reported a mistake of its own in %s\n' "${lib_log#"$work"/}"
+        grep -aE -m 1 -A 30 "$lib_reports" "$lib_log"
+    done)
+    [ -z "$lib_found" ] || { printf '%s\n' "$lib_found" && set -- 1; }
+    case ${1-$lib_exit_status} in
+    0 | 77) ;;
+    *)
+        # contrib/check splits the output at this line.
+        say "the daemon said:"
+        [ -z "$lib_logs" ] || printf '%s\n' "$lib_logs" | while IFS= read -r lib_log; do
+            printf '==> %s <==\n' "${lib_log#"$work"/}"
+            tail -n "${LOG_LINES:-60}" "$lib_log"
+        done
+        ;;
+    esac
+    remove_work
+    [ -z "$lib_found" ] || exit 1
 }
 
 # --- assertions ---

@@ -76,11 +76,32 @@ server = socket.create_server((\"127.0.0.1\", $taken)); time.sleep(120)" &
         until_true listens listens; pick_port; kill $!; [ $port != $taken ] || wrong taken'
 }
 
+check_logs() {
+    start='make_work lib; trap "end_work \$?" EXIT; cd "$work"; mkdir -p a/.b; echo one >a/.b/log; echo two >c.log'
+    logs='--- the daemon said:?==> a/.b/log <==?one?==> c.log <==?two'
+    expect 0 '0 checks, 0 failed' "set -e; $start; mkfifo log; echo Sanitizer >a/file; ln -s file a/log"
+    expect 77 'skipped: a' "$start; skip a"
+    expect 3 "$logs" "set -e; $start; exit 3"
+    expect 0 '0 checks, 0 failed' "$start; trap end_work EXIT"
+    expect 3 "$logs" "$start; trap end_work EXIT; exit 3"
+    # The text of a failed CHECK comes from its source, so that the two cannot drift apart.
+    check=$(grep -o '%s:%d: [^"]*' "$(dirname "$0")/../proto/base/check.c")
+    for report in "$check" 'ERROR: LeakSanitizer' 'a.c:1:2: runtime error: b'; do
+        expect 1 "*0 failed?wrong: * in a/log.1?$report?--- the daemon said:*" "$start; echo '$report' >a/log.1"
+    done
+    expect 1 '*wrong: * in kept-*' "$start; echo Sanitizer >a/log; keep_logs a; rm -r a"
+    # Like a daemon, it writes after it has unlocked its folder.
+    expect 1 '*wrong: * in a/log?Sanitizer*' "$start"'; cp /bin/sh concordfs; : >a/lock; mkfifo started
+        ./concordfs -c ": >started; sleep 0.3; echo Sanitizer >&2" >/dev/null 2>a/log &
+        cat started'
+}
+
 for shell in sh bash; do
     check_assertions
     check_waiting
     check_reporting
     check_resources
+    check_logs
 done
 echo "$cases checks, $failed failed"
 [ "$failed" = 0 ]

@@ -19,7 +19,6 @@ end_clients() {
     set +e
     for client in $clients; do
         umount -l "$work/$client" 2>/dev/null
-        cat "$work/$client.log" >>"$log" 2>/dev/null
     done
     # shellcheck disable=SC2086
     [ -z "$client_pids" ] || kill -9 $client_pids 2>/dev/null

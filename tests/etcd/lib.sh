@@ -41,7 +41,7 @@ members=(a b c)
 clean_up() {
     kill_all
     [ ${#etcd_pids[@]} = 0 ] || kill -9 "${etcd_pids[@]}" 2>/dev/null
-    remove_work
+    end_work "$@"
 }
 
 authority='' scheme=http etcd_tls=() our_tls=()

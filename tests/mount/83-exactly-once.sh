@@ -29,7 +29,7 @@ end() {
     trap - EXIT TERM INT
     set +e
     for pid in $writers $putter; do kill -9 "$pid" 2>/dev/null; done
-    for host in $hosts; do cat "$(data_of "$host")/log" >>"$log" 2>/dev/null; done
+    keep_logs "$FLEET"
     sh "$SRCDIR/contrib/fleet" down >>"$log" 2>&1
     clean_up "$status_of_test"
 }

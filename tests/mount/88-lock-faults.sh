@@ -11,7 +11,7 @@ export FLEET
 fleet() { "$SRCDIR/contrib/fleet" "$@" >>"$log" 2>&1; }
 lockers=
 # shellcheck disable=SC2086,SC2154
-trap 'status=$?; set +e; kill $lockers 2>/dev/null; fleet down; clean_up $status' EXIT
+trap 'status=$?; set +e; kill $lockers 2>/dev/null; keep_logs "$FLEET"; fleet down; clean_up $status' EXIT
 fleet 5 "$FLEET" --voters 5 || die "the fleet does not start"
 
 echo 0 >"$FLEET/a/counter"

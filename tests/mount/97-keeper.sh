@@ -14,7 +14,7 @@ start_kept() {
     start_mount -o restart=on,restart_limit="${1:-100}"
     await_keeper
 }
-empty_log() { ! grep -E 'Sanitizer|runtime error|check failed' "$log" || wrong "the daemon has failed"; : >"$log"; }
+empty_log() { ! has_report "$log" || wrong "the daemon has failed: $(cat "$log")"; : >"$log"; }
 # gives_up TEXT STATUS: a program that waits gets an error, and the mount can be made again.
 gives_up() {
     fails_with "not connected\|connection abort" cat "$mnt/file"

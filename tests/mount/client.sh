@@ -19,8 +19,9 @@ end_clients() {
     set +e
     sort -u "$clients" | while IFS= read -r folder; do
         flock -n "$folder/lock" true 2>/dev/null || kill_with_keeper "$folder" 2>/dev/null
-        cat "$folder/log" >>"$log" 2>/dev/null
+        keep_logs "$folder"
     done
+    keep_logs /var/lib
     awk -v top="$work/" 'index($5, top) == 1 { print $5 }' /proc/self/mountinfo | sort -r | xargs -r umount -l 2>/dev/null
     clean_up "$1"
 }

@@ -67,16 +67,7 @@ clean_up() {
     cd /
     umount -l "$mnt" 2>/dev/null
     [ -z "$daemon" ] || kill -9 "$daemon" 2>/dev/null
-    # What the daemon wrote is shown where something went wrong, and a sanitizer's report is wrong.
-    if grep -qE 'Sanitizer|runtime error|check failed' "$log"; then
-        echo "wrong: the daemon reported a mistake of its own"
-        status=1
-    fi
-    if [ "$status" != 0 ] && [ "$status" != 77 ]; then
-        say "the daemon said:"
-        tail -n "${LOG_LINES:-60}" "$log"
-    fi
-    remove_work
+    end_work "$status"
     exit "$status"
 }
 

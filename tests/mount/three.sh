@@ -24,7 +24,6 @@ end_hosts() {
     for host in $hosts; do
         kill -9 "$(pid_of "$host")" $(pgrep -P "$(pid_of "$host")") 2>/dev/null
         umount -l "$(at "$host")" 2>/dev/null
-        cat "$work/$host/log" >>"$log" 2>/dev/null
     done
 }
 end() {

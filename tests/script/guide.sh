@@ -40,19 +40,20 @@ cd "$work" || exit 1
 host_names=() hub_pid=''
 
 mounts() { awk -v below="$work/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo; }
-clean_up() {
+clean_up() { # STATUS
     local host mount
     cd /
-    [ ! -d "$FLEET" ] || "$SRCDIR/contrib/fleet" down
+    [ ! -d "$FLEET" ] || { keep_logs "$FLEET"; "$SRCDIR/contrib/fleet" down; }
     for mount in $(mounts); do concordfs umount -l "$mount" || umount -l "$mount"; done
     # A killed daemon can remain in the kernel, so members are stopped first.
     for host in "${host_names[@]}"; do
         on "$host" 'findmnt -nr -t fuse.concordfs -o TARGET | grep ^/mnt/ | xargs -rn1 concordfs stop' >/dev/null 2>&1
     done
+    await_exits "$work"
     [ -z "$hub_pid" ] || { kill -9 "$hub_pid" && wait "$hub_pid"; } 2>/dev/null
-    remove_work
+    end_work "$1"
 }
-trap clean_up EXIT
+trap 'clean_up $?' EXIT
 
 # --- hosts ---
 

@@ -26,19 +26,17 @@ kill_all() {
     local lock pid
     for lock in "$work"/*/lock; do
         pid=$(cat "$lock" 2>/dev/null) || continue
+        # A daemon that has unlocked its folder is exiting, and a sanitizer may be about to report.
+        ! flock -sn "$lock" true || continue
         # Ours alone: the process whose folder this is.
         grep -qs concordfs "/proc/$pid/comm" && grep -qzs "$work" "/proc/$pid/cmdline" && kill -9 "$pid"
     done
 }
-# Nobody gets the exit status of a daemon, so only its log shows what a sanitizer has found at its end.
-clean_up() {
-    local reports
-    reports=$(grep -asE -D skip -A 30 '(ERROR|WARNING): [A-Za-z]*Sanitizer|runtime error' "$work"/*/log)
+clean_up() { # [STATUS]
     kill_all
-    remove_work
-    [ -z "$reports" ] || die "a daemon's log has the report of a sanitizer: $reports"
+    end_work "$@"
 }
-trap clean_up EXIT
+trap 'clean_up $?' EXIT
 
 declare -A at=()
 pick_ports() {

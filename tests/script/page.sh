@@ -72,6 +72,7 @@ run_command() { # HOST COMMAND EXPECTED
     guide_expected=$(printf %s "$3")
     command_count=$((command_count + 1))
     printf '[%2d s] %s$ %s\n' "$SECONDS" "$1" "$2"
+    [[ $2 != *'fleet down' ]] || keep_logs "$FLEET"
     while :; do
         # A new file: a background process of an earlier command may still write to the old one.
         rm -f "$work/out"

@@ -33,9 +33,9 @@ cluster='' has_slow_disk='' next_port=7000
 
 clean_up() {
     for cluster in "$work"/cluster-*; do [ ! -d "$cluster" ] || end_cluster; done
-    remove_work
+    end_work "$1"
 }
-trap clean_up EXIT
+trap 'clean_up $?' EXIT
 
 clock() { now=$((${EPOCHREALTIME/./} / 1000)); }
 
@@ -123,6 +123,7 @@ end_cluster() {
         signal KILL "$host"
         await_end "$host"
     done
+    keep_logs "$cluster"
     [ -n "${KEEP-}" ] || rm -rf "$cluster"
 }
 
