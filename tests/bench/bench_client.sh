@@ -14,7 +14,6 @@ need_root
 need_fuse
 trap 'umount -lq "$work"/hosts/*; clean_up' EXIT
 
-on_member() { "$program" "$@" --data "$(data a)"; }
 publish() { # CONTENT
     yes "$1" | head -n "$files" | split -d -a 6 -l 1 - "$work/app/"
     on_member publish "$work/app" /app >/dev/null || die "cannot publish"

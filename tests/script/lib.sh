@@ -9,6 +9,7 @@
 #
 #   pick_ports NAME..       ${at[NAME]} is an address that nobody listens on
 #   serve NAME OPTION..     a member in the background;  c COMMAND..  the program
+#   on_a, on_member COMMAND..  the program, with the data folder of member a
 #   pid_of, voters, leader NAME;  log_has, status_has, get_is, first_is  conditions for until_true
 #   fails STATUS TEXT COMMAND..  the program ends with that status, and prints the text
 #   killed NAME..           kill -9; they are gone when it returns
@@ -21,6 +22,8 @@ export HOME=$work
 
 c() { "$program" "$@"; }
 data() { echo "$work/$1"; }
+on_a() { c "$@" --data "$(data a)"; }
+on_member() { on_a "$@"; }
 pid_of() { cat "$work/$1/lock" 2>/dev/null; }
 kill_all() {
     local lock pid
