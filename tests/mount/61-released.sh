@@ -1,8 +1,9 @@
 #!/bin/sh
 # What earlier releases have stored opens whole, after a clean stop, after a kill and from a backup
-# (tests/released/README.md). Some folders name a fixed port, so the test has its own network.
+# (tests/released/README.md). Some folders name a fixed port, so each release has its own network.
+# With an archive as its argument, it tests only that one.
 # shellcheck disable=SC2317  # until_true calls the conditions
-[ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0"
+[ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0" "$@"
 . "$(dirname "$0")/lib.sh"
 unset CONCORDFS_TEST_SMALL_SEGMENTS
 need_command xz getfattr openssl
@@ -127,10 +128,10 @@ has_migrated() {
     [ -n "$(find "$data" -name '*.val' -size +900k)" ] && [ -z "$(find "$data" -name '*.ldb' -size +500k)" ]
 }
 
-for archive in "$SRCDIR"/tests/released/*.tar.xz; do
-    release=$(basename "$archive" .tar.xz)
+check_release() { # ARCHIVE
+    release=$(basename "$1" .tar.xz)
     mkdir "$work/$release"
-    tar -C "$work/$release" -xf "$archive" || die "cannot unpack $archive"
+    tar -C "$work/$release" -xf "$1" || die "cannot unpack $1"
     states="clean killed"
     if [ -f "$work/$release/backup" ]; then
         check_mounted_backup
@@ -155,5 +156,40 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
     done
     [ ! -d "$work/$release/host" ] || check_client_mount
     [ ! -d "$work/$release/sync" ] || check_sync_client
+}
+
+# Adds the counts of a run to those of this test, and its daemons' logs to the logs.
+collect() { # RELEASE PID
+    status=0
+    wait "$2" || status=$?
+    sed "/^--- the daemon said:/,\$d; s/^wrong: /&$1: /; t; s/^/$1: /" "$work/$1.out"
+    sed '1,/^--- the daemon said:/d' "$work/$1.out" >"$work/$1.log"
+    counts=$(sed -n 's/^\([0-9]*\) checks, \([0-9]*\) failed$/\1 \2/p' "$work/$1.out")
+    [ -z "$counts" ] || checks=$((checks + ${counts% *})) failures=$((failures + ${counts#* }))
+    case $status:$counts in
+    0:*' 0' | 1:*' '[1-9]*) ;;
+    *) wrong "$1: the run ended with status $status" ;;
+    esac
+}
+collect_all() {
+    for run in $runs; do collect "${run%:*}" "${run#*:}"; done
+    runs=
+}
+kill_runs() { for run in $runs; do kill -9 "${run#*:}" 2>/dev/null || true; done; }
+
+if [ $# -gt 0 ]; then
+    check_release "$1"
+    finish
+fi
+
+runs=
+trap 'status=$?; kill_runs; clean_up $status' EXIT
+for archive in "$SRCDIR"/tests/released/*.tar.xz; do
+    release=$(basename "$archive" .tar.xz)
+    TMPDIR=$work "$SRCDIR/tests/isolate" --network sh "$0" "$archive" >"$work/$release.out" 2>&1 &
+    runs="$runs $release:$!"
+    # Without networks of their own, the runs would compete for the port.
+    unshare --net ip link set lo up 2>/dev/null || collect_all
 done
+collect_all
 finish
