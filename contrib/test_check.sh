@@ -57,6 +57,11 @@ ends 2 contrib/check --quik
 ends 2 contrib/check --quick unit
 check_ends 1 "2 passed, 1 failed" build
 
+say "it shows the end of each daemon's log"
+echo 'echo "--- the daemon said:"; for name in a b; do echo "==> $name <=="; seq -f "$name%g" 30; done; false' >other
+check_ends 1 "0 passed, 1 failed" build other
+is "the lines of the logs" "$(grep -xE '[ab](10|20|30)' "$work/out" | xargs)" "a20 a30 b20 b30"
+
 say "it says why a test is skipped"
 echo 'echo "skipped: no device"; exit 77' >unit
 check_ends 0 "0 passed, 0 failed, 1 skipped" build --quick
