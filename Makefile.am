@@ -30,8 +30,10 @@ TEST_EXTENSIONS = .sh
 LOG_COMPILER = $(top_srcdir)/tests/timed setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network
 SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)
 
-# Compiles through ccache where it is installed and can write its cache. "make CCACHE=" turns it off.
-CCACHE := $(shell { cache=`ccache -k cache_dir` && mkdir -p "$$cache" && test -w "$$cache" && echo ccache; } 2>/dev/null)
+# Compiles through ccache where it is installed and can write its cache. "make CCACHE=" turns it off. With another user's
+# HOME, as under "sudo -E", it would leave folders on which that user's builds fail.
+CCACHE := $(shell { test -O "$$HOME" && cache=`ccache -k cache_dir` && mkdir -p "$$cache" && test -w "$$cache" && \
+	echo ccache; } 2>/dev/null)
 %.o: override CC := $(CCACHE) $(CC)
 
 # Cancels the built-in rule that would make the test NAME from its library NAME.sh.

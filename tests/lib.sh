@@ -148,7 +148,8 @@ has_report() { grep -aqsE "$lib_reports" "$1"; }
 lib_find_logs() ( # FOLDER
     set +ef
     cd -P "$1" 2>/dev/null || exit 0
-    lib_mounts=$(awk '!/ - (tmpfs|ext4|xfs|btrfs) / { gsub(/\\040/, " ", $5); printf "|%s|", $5 }' /proc/self/mountinfo)
+    lib_mounts=$(awk '!/ - (tmpfs|ext4|xfs|btrfs) / { gsub(/\\/, "&0", $5); printf "|%s|", $5 }' /proc/self/mountinfo)
+    lib_mounts=$(printf %b "$lib_mounts") # the table has octal escapes
     lib_walk "$PWD" 0 "$lib_mounts"
 )
 lib_walk() { # FOLDER DEPTH AVOIDED

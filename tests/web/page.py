@@ -46,8 +46,8 @@ class Test:
         self.server, self.address = self.start_server(self.work / "a/mnt")
         self.browser = Browser(work / "browser")
 
-    def start_server(self, mount: Path) -> tuple[subprocess.Popen[str], str]:
-        command = [str(self.program), "web", "--token-file", str(self.work / "token"), str(mount)]
+    def start_server(self, place: Path, *wrapper: str) -> tuple[subprocess.Popen[str], str]:
+        command = [*wrapper, str(self.program), "web", "--token-file", str(self.work / "token"), str(place)]
         server = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         assert server.stdout
         return server, server.stdout.readline().strip()
@@ -540,13 +540,17 @@ class Test:
 
     def shows_the_problems_of_status(self) -> None:
         """Uses a member of its own, because those of the cluster have no keeper."""
-        mount, data = self.work / "alone", self.work / "alone <img src=x>"
+        mount, data, volume = self.work / "alone", self.work / "alone.data", self.work / "alone <img src=x>"
         mount.mkdir()
+        volume.mkdir()
         subprocess.run([self.program, "mount", "--data", data, "-o", "restart=on", mount], check=True)
         try:
             self.server.terminate()
             self.server.wait()
-            self.server, self.address = self.start_server(mount)
+            # As beside a container, the server sees the data folder at another path.
+            move = 'mount --bind "$1" "$2"; mount -t tmpfs tmpfs "$1"; shift 2; exec "$@"'
+            wrapper = ["unshare", "--mount", "sh", "-ec", move, "-", str(data), str(volume)]
+            self.server, self.address = self.start_server(volume, *wrapper)
             page = self.open("cluster")
             page.wait_for(".healthy", "Healthy")
             kill_keeper(mount)
@@ -561,10 +565,12 @@ class Test:
                     put = [str(self.program), "put", f"--data={data}", f"/{size}-{number}"]
                     if subprocess.run(put, input=bytes(size), capture_output=True).returncode:
                         break
-            command = f"concordfs config set quota SIZE --data '{data}'"
+            command = f"concordfs config set quota SIZE --data '{volume}'"
             page.wait_for(".problems li.urgent:first-child", "The quota is full", command)
             assert not page.texts("main img")
         finally:
+            self.server.terminate()  # its namespace has a copy of the mount
+            self.server.wait()
             subprocess.run([self.program, "stop", data], check=True)
 
 

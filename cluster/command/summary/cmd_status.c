@@ -100,7 +100,7 @@ static int ask_status(const struct remote_options *where, bool is_json, bool is_
         buf_append(&text, response.status);
         status.report = is_json ? keep_report(&response, &arena) : report_with_codes(response.report, response.status, &arena);
         if (!where->endpoints)
-            summary_add_conflicts(&status);
+            summary_add_conflicts(&status, status_find(buf_bytes(&text), "data"));
     }
     request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
     bool has_members = !status_is_of_client(buf_bytes(&text)) && !status_is_of_backup(buf_bytes(&text));

@@ -35,9 +35,8 @@ uint64_t summary_number(const struct summary *summary, const char *name)
 }
 
 /* The mount counts them, too; but only the member has answered. */
-void summary_add_conflicts(const struct status_writer *status)
+void summary_add_conflicts(const struct status_writer *status, struct bytes data)
 {
-    struct bytes data = status_find(buf_bytes(status->text), "data");
     char *path = mem_xformat("%.*s/conflicts", (int)data.size, (const char *)data.data);
     size_t count = 0;
     DIR *dir = opendir(path);

@@ -21,8 +21,8 @@ struct summary_problem {
     bool is_remedy_in_text;       /* so a terminal leaves it out */
 };
 
-/* Adds the number of conflicts in the member's data folder to its status, which lacks it. */
-void summary_add_conflicts(const struct status_writer *status);
+/* Adds the number of conflicts in the member's folder data to its status, which lacks it. */
+void summary_add_conflicts(const struct status_writer *status, struct bytes data);
 
 /* Returns the problems that summary_print finds in the status of a member and in its members
  * (member_table_read), errors first. It sends no request, so hosts, rollouts and the health check

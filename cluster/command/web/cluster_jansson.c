@@ -121,7 +121,7 @@ enum err_code web_status(struct web_call *call)
         .text = &text, .report = report_with_codes(response.report, response.status, &arena)};
     buf_append(&text, response.status);
     json_object_set_new(call->response, "fields", fields_of(status.report));
-    summary_add_conflicts(&status);
+    summary_add_conflicts(&status, bytes_of_text(call->data));
     const struct status_member *members = NULL;
     if (!(code = member_table_read(&call->client, status.report, &arena, &members, &call->err))) {
         json_object_set_new(call->response, "members", members_of(members));
