@@ -58,6 +58,7 @@ ends 2 contrib/check --quick unit
 check_ends 1 "2 passed, 1 failed" build
 
 say "it shows the end of each daemon's log"
+# shellcheck disable=SC2016
 echo 'echo "--- the daemon said:"; for name in a b; do echo "==> $name <=="; seq -f "$name%g" 30; done; false' >other
 check_ends 1 "0 passed, 1 failed" build other
 is "the lines of the logs" "$(grep -xE '[ab](10|20|30)' "$work/out" | xargs)" "a20 a30 b20 b30"
