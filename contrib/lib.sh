@@ -212,8 +212,9 @@ show_progress() { # STEPS WHAT
 compile() { # WHAT TARGET..
     what=$1
     shift
-    # In a dry run config.h counts as changed.
-    steps=$(make -n -o config.h "$@" 2>/dev/null | grep -c '"  CC  ' || true)
+    # In a dry run config.h counts as changed, and "all" does not pass -o on to "all-am".
+    # shellcheck disable=SC2046
+    steps=$(make -n -o config.h $(printf '%s\n' "$@" | sed 's/^all$/all-am/') 2>/dev/null | grep -c '"  CC  ' || true)
     rm -f make.failed
     # sh starts faster than the bash that configure chooses, several thousand times.
     { make -j"$(jobs)" SHELL=/bin/sh "$@" 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps" "$what"
@@ -245,10 +246,9 @@ prepare() { # FOLDER FLAG..
             die "configure failed; all it said is in $folder/configure.out"
         }
     fi
-    compile "the generated sources" generated-sources
 }
 
 build() { # FOLDER FLAG..
     prepare "$@"
-    compile "the program" all-am
+    compile "the program" all
 }
