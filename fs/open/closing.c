@@ -234,14 +234,14 @@ static bool was_essential(const struct handle *handle, const struct fs_op *op, p
     return !is_in_use(handle) || leaves_only_orphans || is_main_writer(handle, op, process);
 }
 
-/* Returns true if process has only been left behind by the writers. One that was killed before a
- * search could find it is no user. */
+/* Returns true if process has only been left behind by the writers. One that was killed, or closed
+ * the file, before a search could find it is no user. */
 static bool is_leftover(const struct handle *handle, pid_t process)
 {
     const struct image *image = handle->image;
-    return image_has_output(image) &&
-           (users_orphan_above(image, process) ||
-            (!users_find(&handle->users, process) && image->orphans.state != ORPHANS_NONE));
+    bool has_command_ended = image->orphans.state != ORPHANS_NONE || image->orphans.have_outlived;
+    return image_has_output(image) && (users_orphan_above(image, process) ||
+                                       (!users_find(&handle->users, process) && has_command_ended));
 }
 
 /* Notes whether the exit of process, which was a user, leaves the file incomplete. */

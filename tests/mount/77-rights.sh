@@ -31,11 +31,41 @@ check_leftovers() { # FILE
     kill -9 "$(cat "$work/pid")"
 }
 
+# The late output of one leftover child conflicts with a later rewrite. Another one is killed just before its own child
+# closes the file, so no search finds that child. It has written nothing, and must get no error.
+check_silent_child() { # FILE
+    echo old >"$mnt/$1"
+    gates=$work/gates-$1
+    mkdir "$gates"
+    mkfifo "$gates/write" "$gates/start" "$gates/end"
+    # Python closes the descriptors that this test has inherited. Without ptrace, a write-only one may be the file.
+    (cd "$gates" && python3 -c 'import subprocess, sys; subprocess.run(sys.argv[1], shell=True)' 'echo new
+        { read -r go <write; echo late; } 2>&- & echo $! >writer
+        { read -r go <start; cat end; :; } 2<>errors & echo $! >parent' >"$mnt/$1")
+    until_true "$1: the save beside leftovers" grep -qx new "$mnt/$1"
+    echo newer >"$mnt/$1"
+    echo >"$gates/write"
+    until_true "$1: the end of the late writer" has_ended "$(cat "$gates/writer")"
+    echo >"$gates/start"
+    exec 3>"$gates/end"
+    parent=$(cat "$gates/parent")
+    child=$(pgrep -P "$parent")
+    kill -STOP "$daemon"
+    kill -KILL "$parent"
+    until_true "$1: the close of the parent" waits_for_mount "$parent"
+    exec 3>&-
+    until_true "$1: the close of the child" waits_for_mount "$child"
+    kill -CONT "$daemon"
+    until_true "$1: the end of the child" has_ended "$child"
+    is "$1: the file, and the errors of the child" "$(cat "$mnt/$1" "$gates/errors")" newer
+}
+
 chmod 755 "$work"
 start_mount
 is "the status with all rights" "$(grep -c '^callers' "$mnt/.fs/status")" 0
 check_signals full
 check_leftovers full
+check_silent_child full
 
 echo old >"$mnt/jobs"
 # Only the oldest of very many children has the file. It writes once the others have ended.
@@ -57,6 +87,7 @@ start_limited
 holds "the status" "$(grep '^callers' "$mnt/.fs/status")" CAP_SYS_PTRACE
 check_signals limited
 check_leftovers limited
+check_silent_child limited
 
 echo old >"$mnt/conf"
 is "a reader during a rewrite" "$(sh -c '{ echo a; env echo b; (cat "$0" >&3); echo c; } 3>&1 >"$0"' "$mnt/conf")" old

@@ -19,7 +19,6 @@ crash() { # DIR
     until_true "the restart" has_restarted "$1" $((count + 1))
 }
 has_journal() { find "/proc/$(field "$1" keeper)/fd" -lname '/memfd:concordfs-journal*' | grep -q .; }
-waits_in_kernel() { grep -qs "request_wait_answer\|fuse" "/proc/$1/wchan" "/proc/$1/stack"; }
 
 start_source -o restart=on,restart_limit=100
 for key in conf/x conf/cache conf/cache/keep valued valued/x later/x; do concordfs put "/app/$key" 1 >/dev/null; done
@@ -96,7 +95,7 @@ for count in $(seq 20); do
 done
 flock "$mnt/lock" true 9>&- &
 interrupted=$!
-for waiter in $waiters $interrupted; do until_true "a request waits" waits_in_kernel "$waiter"; done
+for waiter in $waiters $interrupted; do until_true "a request waits" waits_for_mount "$waiter"; done
 crash "$mnt"
 ends 0 "$program" upgrade "$mnt"
 crash "$mnt"

@@ -9,7 +9,6 @@ need_command python3
 next=$work/next-concordfs
 cp "$program" "$next"
 runs_next() { [ "$(readlink "/proc/$1/exe")" = "$next" ]; }
-is_waiting() { grep -q "request_wait_answer\|fuse" "/proc/$1/wchan"; }
 
 # An open file, a lock, and requests that wait for that lock and for the stream, all go on.
 upgrade_in_use() {
@@ -20,7 +19,7 @@ upgrade_in_use() {
     locker=$!
     grep -m 1 . <&4 >"$work/event" 3<&- &
     watcher=$!
-    until_true "both wait" is_waiting "$locker"
+    until_true "both wait" waits_for_mount "$locker"
     before=$(cat "$data/lock")
     ends 0 "$next" upgrade "$mnt"
     is "the process and the upgrades" "$(cat "$data/lock") $(field upgrades)" "$before 1"

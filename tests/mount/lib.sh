@@ -73,6 +73,7 @@ clean_up() {
 
 on_finish() { [ -z "$daemon" ] || stop_mount; }
 
+waits_for_mount() { grep -qs "request_wait_answer\|fuse" "/proc/$1/wchan" "/proc/$1/stack"; } # PID
 is_mounted() { awk -v at="$mnt" '$5 == at { found = 1 } END { exit !found }' /proc/self/mountinfo; }
 
 # Has later mounts record in the folder IMAGE what of their data is durable (tests/lossy).
