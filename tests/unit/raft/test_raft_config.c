@@ -45,8 +45,6 @@ static void test_members_in_any_order(void **state)
     assert_null(tracker_find(&tracker, 3));
 }
 
-/* A change that was crossed out, one that carries only a context, one about somebody unknown, and
- * one that asks for what is so already: nothing. */
 static void test_change_without_a_core(void **state)
 {
     (void)state;
@@ -64,6 +62,8 @@ static void test_change_without_a_core(void **state)
     assert_int_equal(unsound.learners.count, 1);
 }
 
+/* A change that was crossed out, one that carries only a context, one about somebody unknown, and
+ * one that asks for what is so already: nothing. */
 static void test_changes_without_effect(void **state)
 {
     (void)state;
