@@ -563,7 +563,9 @@ enum kv_change {
     KV_CHANGED_LOCK = 1 << 4,   /* alone: the key is one below KV_LOCK_PREFIX */
     KV_CHANGED_DIRECTORY = 1 << 5,  /* with META: the record is that of a directory */
     KV_CHANGED_UNFINISHED = 1 << 6, /* the file is marked as unfinished afterwards (meta.h) */
-    KV_CHANGED_FINISHED = 1 << 7    /* with META: the same value is no longer marked */
+    KV_CHANGED_FINISHED = 1 << 7,   /* with META: the same value is no longer marked */
+    KV_CHANGED_DELETED = 1 << 8,    /* with VALUE: a life of the key has ended */
+    KV_CHANGED_CREATED = 1 << 9     /* with VALUE: a life of the key has begun */
 };
 struct kv_changed {
     struct bytes key;                           /* the user's key (a record's change is told for the key it

@@ -32,11 +32,14 @@ static struct node *leaf_of(struct fs *fs, struct node *parent, struct bytes com
     return node;
 }
 
-/* What a rename did to each key is part of the rename. */
+/* What a rename did to each key is part of the rename. A new file at its old name is not: the undo
+ * of a replacement moves one file away, and brings the other back. */
 static bool is_moving(const struct fs *fs, const struct kv_changed *changed)
 {
     const struct bytes sides[] = {buf_bytes(&fs->moving.from), buf_bytes(&fs->moving.to)};
-    if (fs->moving.revision != changed->revision)
+    bool is_refill = changed->changes & KV_CHANGED_CREATED && !fs->moving.is_exchange &&
+                     bytes_equal(changed->key, sides[0]);
+    if (fs->moving.revision != changed->revision || is_refill)
         return false;
     for (size_t i = 0; i < ARRAY_COUNT(sides); i++)
         if (bytes_starts_with(changed->key, sides[i]) &&
@@ -81,6 +84,14 @@ static bool is_older(const struct node *node, kv_rev revision)
     kv_rev created = S_ISDIR(node->told.attr.st_mode) ? node->told.directory_create_revision
                                                       : node->told.create_revision;
     return created && created < revision;
+}
+
+/* Returns true if a file that has the changed name afterwards has taken the place of another one. Unlike is_older, this
+ * needs no node, which the kernel may have forgotten. Only an undo both renames and creates files. */
+static bool is_replacement(const struct fs *fs, const struct kv_changed *changed)
+{
+    return changed->changes & KV_CHANGED_DELETED ||
+           (changed->changes & KV_CHANGED_CREATED && changed->revision == fs->moving.revision);
 }
 
 /* One component on the way down to the changed key: the last one, or a directory above it. */
@@ -148,6 +159,7 @@ static void walk_from(struct fs *fs, const struct kv_changed *changed, size_t to
     if (node && !is_last)
         walk_from(fs, changed, top, node, end + 1);
     place.is_directory = !is_last || changed->changes & KV_CHANGED_DIRECTORY;
+    place.is_replacement = is_last && is_replacement(fs, changed);
     place.has_ended = changed->changes & KV_CHANGED_NAME && (is_last || place.key.size == top) &&
                       !is_moving(fs, changed) && is_older(node, changed->revision);
     if (place.has_ended)
@@ -281,6 +293,7 @@ static void on_moved(struct kv_observer *observer, const struct kv_move *move, k
     if (!is_followed)
         fs->renamed(fs, move, revision);
     fs->moving.revision = revision;
+    fs->moving.is_exchange = move->exchange;
     buf_assign(&fs->moving.from, move->from);
     buf_assign(&fs->moving.to, move->to);
     if (own) {

@@ -219,7 +219,7 @@ static struct item *change_new(struct fs *fs, const struct notify_place *from,
         .directory_ino = ino_of(from->parent), .to_directory_ino = to ? ino_of(to->parent) : 0,
         .directory_node = from->parent && !from->parent->has_ended ? id_of(from->parent) : 0,
         .to_directory_node = to ? id_of(to->parent) : 0,
-        .is_directory = is_directory(from),
+        .is_directory = is_directory(from), .is_replacement = from->is_replacement,
         .path = bytes_of(item->name, path_size),
         .to_path = bytes_of(item->name + path_size + 1, to_path_size),
         .key = bytes_of(item->name + keys, from->key.size),
@@ -279,11 +279,22 @@ static void push_at_other_nodes(struct fs *fs, const struct notify_place *place,
     }
 }
 
+/* The file at place has lost that name. If it has others, their replay may come when they are gone too. */
+static void push_lost_link(struct fs *fs, const struct notify_place *place)
+{
+    if (!place->node || !node_has_links(place->node))
+        return;
+    push_at(fs, place, KV_CHANGED_META, REPLAY_OTHER_NODE);
+    push_at_other_nodes(fs, place, KV_CHANGED_META, REPLAY_OTHER_NODE);
+}
+
 void notify_change(struct fs *fs, const struct notify_place *place, unsigned changes)
 {
     push_at(fs, place, changes, REPLAY_REMOTE);
     if (place->has_ended || !(changes & KV_CHANGED_NAME))
         push_at_other_nodes(fs, place, changes, REPLAY_EARLIER_NODE);
+    else if (place->is_replacement)
+        push_lost_link(fs, place);
 }
 
 void notify_saved(struct fs *fs, const struct notify_place *place)
@@ -315,13 +326,10 @@ void notify_move(struct fs *fs, const struct notify_place *from, const struct no
         }
     }
     push_change(fs, item);
-    if (to->has_ended) {
+    if (to->has_ended)
         push_at_other_nodes(fs, to, 0, REPLAY_EARLIER_NODE);
-    } else if (!is_exchange && to->node && node_has_links(to->node)) {
-        /* It has lost a link. The replay for its other names may come when they are gone too. */
-        push_at(fs, to, KV_CHANGED_META, REPLAY_OTHER_NODE);
-        push_at_other_nodes(fs, to, KV_CHANGED_META, REPLAY_OTHER_NODE);
-    }
+    else if (!is_exchange)
+        push_lost_link(fs, to);
 }
 
 /* What is believed for a moment alone needs no note. */

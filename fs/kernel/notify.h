@@ -25,6 +25,7 @@ struct notify_place {
     struct bytes key;
     bool is_directory;          /* what changed, came or went, according to the store */
     bool has_ended;             /* node's file */
+    bool is_replacement;        /* a file that has this name afterwards has taken the place of another */
 };
 /* Replays for local watchers what happened at a place (kv_change bits; replay.h), or a rename of another
  * host. What nobody watches costs little. */

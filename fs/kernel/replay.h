@@ -3,14 +3,20 @@
  * calls from memory: nothing is changed, nobody is asked. What local watchers see is what a local
  * change shows:
  *
- *   content changed     open, truncate to the same size, close: OPEN, MODIFY, CLOSE_WRITE (a file
- * with an execute bit: its time alone, because an open for writing fails someone's exec) record
- * changed      chmod to the same mode: ATTRIB; between open and close if the modification time
- * changed, as touch does: OPEN, ATTRIB, CLOSE_WRITE name came, went     creat, mkdir, mknod or
- * symlink; unlink or rmdir: CREATE (a file that is not empty: MODIFY and CLOSE_WRITE too), DELETE;
- * a watch on the file itself: ATTRIB, DELETE_SELF renamed             rename: MOVED_FROM, MOVED_TO
- * with one cookie; a watch on a replaced file: ATTRIB, DELETE_SELF replaced otherwise  the same
- * from a temporary name, and then as if the content had changed
+ *   content changed   open, truncate to the same size, close: OPEN, MODIFY, CLOSE_WRITE. A file with
+ *                     an execute bit gets only its time set, because an open for writing would make
+ *                     someone's exec fail
+ *   record changed    chmod to the same mode: ATTRIB. Between an open and a close if the
+ *                     modification time has changed, as with touch: OPEN, ATTRIB, CLOSE_WRITE
+ *   name came         creat, mkdir, mknod or symlink: CREATE; for a file, then as above
+ *   name went         unlink or rmdir: DELETE; a watch on the file itself: ATTRIB, DELETE_SELF
+ *   renamed           rename: MOVED_FROM, MOVED_TO with one cookie; a watch on a replaced file:
+ *                     ATTRIB, DELETE_SELF
+ *   replaced          renamed from a temporary name, and then the name came. If the new file is
+ *                     unfinished, the name went instead of being renamed
+ *   link switched     as if replaced
+ *
+ * An unfinished file (fs/open/mark.h) causes no CLOSE_WRITE.
  *
  * It is replayed by path for watchers of the directory, and of the file at the node that the name
  * had. Watches on other nodes of the file (nodes.h) are reached by the node's handle, or by a
@@ -66,6 +72,7 @@ struct replay_change {
     uint64_t ino, node;                         /* st_ino and nodeid of what stands or stood there; 0:
                                                    unknown, so nobody watches it */
     bool has_ended;                             /* its file: what stands there now is another one */
+    bool is_replacement;                        /* the same, for a file or link, even if node is unknown */
     bool may_be_replaced;                       /* changes were missed, so only ino can tell */
     uint64_t to_ino, to_node;                   /* a move: of what was replaced, or exchanged; 0: nothing */
     uint64_t directory_ino, to_directory_ino;   /* 0: not known here, so nobody watches it */

@@ -350,6 +350,9 @@ bool shown_attr(struct fs_op *op, struct stat *ret)
     if (!choice.image)
         return false;
     image_attr(choice.image, ret);
+    /* The kernel stores the count, and ends a file's watches at its last close only if that is 0. */
+    if (op->node->has_ended || op->node->is_end_reported)
+        ret->st_nlink = 0;
     revalidate_show_alias(op, choice.handle ? choice.handle->alias : 0, ret);
     bool is_writer = choice.handle ? choice.handle->writable
                                    : users_has_writer(choice.image, callers_process(op));

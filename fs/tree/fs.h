@@ -169,6 +169,7 @@ struct fs {
     struct {
         kv_rev revision; /* of the last rename */
         struct buf from, to;
+        bool is_exchange;
     } moving;
     uint64_t epoch;               /* cache.c: grows with each change of the store */
     struct lookup_cache *lookups; /* NULL: empty, as for the next */

@@ -1,5 +1,7 @@
 #include "fs/tree/unfinished.h"
 
+#include <pthread.h>
+
 #include "fs/tree/task.h"
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
@@ -19,6 +21,7 @@ struct entry {
 };
 
 struct unfinished {
+    pthread_mutex_t mutex; /* the loop holds it to change by_key, and other threads to read it */
     struct hash_table by_key;
     struct list entries;
 
@@ -55,7 +58,9 @@ static void add(struct unfinished *all, struct bytes key, int64_t long_ms)
     entry->long_ms = long_ms;
     entry->size = key.size;
     memcpy(entry->key, key.data, key.size);
+    pthread_mutex_lock(&all->mutex);
     hash_table_insert(&all->by_key, &entry->by_key, hash_bytes(0, key));
+    pthread_mutex_unlock(&all->mutex);
     list_push_back(&all->entries, &entry->link);
 }
 
@@ -63,7 +68,9 @@ static void drop(struct unfinished *all, struct entry *entry)
 {
     if (!entry)
         return;
+    pthread_mutex_lock(&all->mutex);
     hash_table_remove(&all->by_key, &entry->by_key);
+    pthread_mutex_unlock(&all->mutex);
     list_remove(&entry->link);
     free(entry);
 }
@@ -86,6 +93,14 @@ void unfinished_on_changed(struct fs *fs, const struct kv_changed *changed)
         add(all, changed->key, fs_now_ms() + UNFINISHED_LONG_MS);
     else if (all->by_key.count)
         drop(all, find(all, changed->key));
+}
+
+bool unfinished_is_listed(const struct fs *fs, struct bytes key)
+{
+    pthread_mutex_lock(&fs->unfinished->mutex);
+    bool is_listed = find(fs->unfinished, key) != NULL;
+    pthread_mutex_unlock(&fs->unfinished->mutex);
+    return is_listed;
 }
 
 /* ---- the scan ---- */
@@ -205,6 +220,7 @@ void unfinished_write_status(const struct fs *fs, uid_t uid, const struct status
 void unfinished_open(struct fs *fs)
 {
     struct unfinished *all = fs->unfinished = mem_xzalloc(sizeof *all);
+    pthread_mutex_init(&all->mutex, NULL);
     list_init(&all->entries);
     task_init(&all->task, fs);
     fs_timer_init(&all->timer, read_page);
@@ -228,6 +244,7 @@ void unfinished_close(struct fs *fs)
     fs_timer_cancel(&all->timer);
     drop_all(all);
     hash_table_release(&all->by_key);
+    pthread_mutex_destroy(&all->mutex);
     task_release(&all->task);
     buf_release(&all->next);
     buf_release(&all->suspect);

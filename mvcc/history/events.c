@@ -106,6 +106,8 @@ enum err_code event_describe(struct bytes stored, const struct event_side *befor
      * a value or folder was replaced by another. Replacing a file's record changes no name. */
     if (ret->top || (is_value && (!old || !now)) || (is_replaced && !is_record))
         ret->changes |= KV_CHANGED_NAME;
+    if (is_value && (!old || !now || is_replaced))
+        ret->changes |= (old ? KV_CHANGED_DELETED : 0) | (now ? KV_CHANGED_CREATED : 0);
     if (!code && is_record && now)
         code = describe_file(stored, before, after, ret, err);
     ret->top = ret->top ? ret->top : ret->key.size; /* the size of a prefix of key (proto/kv.h) */

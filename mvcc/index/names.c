@@ -436,6 +436,7 @@ enum err_code names_key_changed(struct batch *batch, struct bytes key, const str
     row.has_value = now != NULL;
     if (now)
         row.value = *now;
+    change->changes |= (old ? KV_CHANGED_DELETED : 0) | (now ? KV_CHANGED_CREATED : 0);
     bool is_new = old && now && old->create_revision != now->create_revision;
     return changed(&climb, key, before, &row, is_new, change);
 }

@@ -1,6 +1,6 @@
 #!/bin/sh
 # A member that catches up by a copy of another's store reports a replaced file as renamed into
-# place, and not as deleted.
+# place and created, and not as deleted.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/three.sh
@@ -30,7 +30,7 @@ kill -CONT "$(pid_of c)"
 until_true "c receives a store" test -f "$(data_of c)/current"
 until_true "the event of the replaced file" grep -q 'app/replaced close_write' "$heard"
 until_true "the event of the other file" grep -q 'app/kept attrib' "$heard"
-is "the events of the folder" "$(sed -n 's|^app/replaced ||p' "$heard" | xargs)" "moved_to open modify close_write"
+is "the events of the folder" "$(sed -n 's|^app/replaced ||p' "$heard" | xargs)" "moved_to create open modify close_write"
 holds "the events of the file" "$(cat "$heard")" "./app/replaced delete_self"
 is "the names on c" "$(cd "$(at c)/app" && echo .c* *)" ".c* first kept replaced"
 is "the content on c" "$(cat "$(at c)/app/replaced")" new

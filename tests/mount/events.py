@@ -336,16 +336,46 @@ def watch_on_replaced_link() -> None:
     first.take_until("attrib")
 
 
+REPLACEMENT = ["moved_from .concordfs-new", "moved_to conf", "create conf"]
+
+
 def replacement_is_no_deletion() -> None:
     sh("cat conf")
     folder, file = Watch("."), Watch("conf")
     with backlog():
         elsewhere("rm conf; echo new >conf")
     events = folder.take_until("close_write conf")
-    expect("the first events", events[:2], ["moved_from .concordfs-new", "moved_to conf"])
+    expect("the first events", events[:3], REPLACEMENT)
     expect("a deletion", "delete conf" in events, False)
     file.take_until("attrib")
     expect("the folder", sh("ls -A; cat conf").split(), ["conf", "new"])
+
+
+def unknown_link_is_replaced() -> None:
+    """The mount has no node for the link, as when the kernel has forgotten it."""
+    elsewhere("mkdir below; ln -s old below/conf")
+    folder = Watch("below")
+    with backlog():
+        elsewhere("rm below/conf; ln -s new below/conf")
+    expect("the events", folder.take_until("create conf")[-3:], REPLACEMENT)
+
+
+def end_beside_reader() -> None:
+    """entr watches a name again only after delete_self, and tail keeps calling fstat."""
+    for edit in ":", "echo first >conf":
+        elsewhere("echo old >conf")
+        watch = Watch("conf")
+        with open("conf", "rb") as reader:
+            elsewhere(f"{edit}; touch conf")
+            watch.take_until("close_write")
+            sh("cat conf")
+            with backlog():
+                elsewhere("echo new >new; mv new conf")
+                watch.take()
+                expect("links", os.fstat(reader.fileno()).st_nlink, 0)
+            watch.take_until("attrib")
+            expect("links after the event", os.fstat(reader.fileno()).st_nlink, 0)
+        watch.take_until("delete_self")
 
 
 def watch_follows_into_unknown_folder() -> None:
@@ -361,7 +391,8 @@ SITUATIONS = {
                mount_below_new_folder, mount_below_renamed_folder, mount_below_replaced_folder,
                removed_folder_reports_its_files, unexposed_tree_costs_nothing,
                replayed_folder_can_be_watched, watch_beside_reader,
-               watch_on_replaced_link, replacement_is_no_deletion, watch_follows_into_unknown_folder],
+               watch_on_replaced_link, replacement_is_no_deletion, unknown_link_is_replaced,
+               end_beside_reader, watch_follows_into_unknown_folder],
 }
 
 

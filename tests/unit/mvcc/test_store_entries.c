@@ -479,7 +479,7 @@ static void test_changes(void **state)
     const struct store_change *changes = store_changes(world->store, &count);
     assert_int_equal(count, 1);
     assert_bytes_equal(changes[0].key, B("/a"));
-    assert_int_equal(changes[0].changes, KV_CHANGED_VALUE | KV_CHANGED_NAME);
+    assert_int_equal(changes[0].changes, KV_CHANGED_VALUE | KV_CHANGED_NAME | KV_CHANGED_CREATED);
     assert_int_equal(changes[0].revision, 2);
     fixture_put(world->store, B(KV_META_PREFIX "/a"), BYTES_EMPTY);
     changes = store_changes(world->store, &count);
