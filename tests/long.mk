@@ -74,7 +74,7 @@ EXTRA_DIST += tests/writers/README.md tests/writers/run tests/writers/__init__.p
 EXTRA_DIST += tests/consumers/README.md tests/consumers/run tests/consumers/__init__.py tests/consumers/__main__.py \
 	tests/consumers/changes.py tests/consumers/content.py tests/consumers/hosts.py tests/consumers/judge.py \
 	tests/consumers/programs.py tests/consumers/signs.py tests/consumers/world.py tests/consumers/open_file.sh \
-	tests/consumers/rsyslog.py tests/consumers/sqlcipher.py
+	tests/consumers/events.py tests/consumers/masks.py tests/consumers/writers.py tests/consumers/rsyslog.py tests/consumers/sqlcipher.py
 
 .PHONY: consumers-check
 consumers-check: $(if $(CONCORDFS),,all)

@@ -34,6 +34,7 @@ BUSY_TESTS = \
 	tests/differ/check.sh \
 	tests/mount/96-outlive-client.sh \
 	tests/consumers/check.sh \
+	tests/consumers/events.sh \
 	tests/writers/check.sh \
 	tests/script/spellings \
 	tests/script/manual \

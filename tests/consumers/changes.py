@@ -111,6 +111,20 @@ class Changes:
         self.publish("publish")
         self._take_back(change)
 
+    def undo_rename(self, change: str) -> None:
+        """The undo renames the file back, and creates the replaced one again, in one revision."""
+        world = self.world
+        for name in self.chance.choice(WATCHED), self.chance.choice(QUIET):
+            files = self.states[0] | {name: self.generator.following(self.states[0])[name]}
+            step = self._check_out("rename", files)
+            run("cp", world.source / name, world.folder / "new")
+            run("mv", world.folder / "new", world.folder / name)
+            world.observe(world.hosts, step)
+            step = self._check_out(change, self.states[0])
+            world.command("undo", world.folder)
+            world.observe(world.hosts, step)
+            run("rm", world.folder / "new")
+
     def restore(self, change: str) -> None:
         revision = self.world.revision()
         self.publish("publish")
@@ -181,6 +195,7 @@ KINDS: dict[str, Callable[[Changes, str], None]] = {
     "preserve": Changes.preserve,
     "preserve equal": Changes.preserve_equal,
     "undo": Changes.undo,
+    "undo of a rename": Changes.undo_rename,
     "restore": Changes.restore,
     "rollout waits": Changes.rollout_waits,
     "rollout fails": Changes.rollout_fails,

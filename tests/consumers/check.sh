@@ -1,5 +1,5 @@
 #!/bin/sh
-# usage: tests/consumers/check.sh [--programs] [--only CHANGE..]
+# usage: tests/consumers/check.sh [--programs] [--only CHANGE..] | --events TIMING..
 #
 # Starts one host of each kind, and lets the package "consumers" judge them. MEMBERS=a leaves out the
 # second member. See README.md.
@@ -8,7 +8,7 @@
     IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0" "$@"
 . "$(dirname "$0")/../mount/lib.sh"
 . "$(dirname "$0")/../mount/three.sh"
-need_command git rsync python3 ip
+need_command git rsync python3 ip pgrep
 # The end of the PID namespace also ends the clients and the consumers.
 [ -n "${IS_APART-}" ] || skip "no namespaces can be made"
 [ "$(ip -o link show up | cut -d : -f 2)" = " lo" ] || skip "the test has no network of its own"
@@ -45,6 +45,7 @@ start_client() { # NAME COMMAND..
     "$@" -f --name "$client" --data "$work/$client.data" --join "$work/invitation" "$work/$client" \
         >"$work/$client.log" 2>&1 &
     client_pids="$client_pids $!"
+    echo $! >"$work/$client.pid"
 }
 has_clients() { [ "$("$program" host list --data "$(at a)" | grep -c ' web .* applied ')" = 4 ]; }
 

@@ -9,7 +9,9 @@ from dataclasses import dataclass, field
 
 from .content import Files
 from .hosts import Served
+from .masks import Fault
 from .signs import Sign
+from .writers import Timing
 
 
 @dataclass(frozen=True)
@@ -48,6 +50,35 @@ EXCEPTIONS = (
 
 
 @dataclass(frozen=True)
+class KnownMiss:
+    reason: str
+    writers: tuple[str, ...]
+    hosts: tuple[str, ...]
+    models: tuple[str, ...]
+    faults: Fault
+
+
+UNCHECKED = ("member", "client", "hidden-client")
+
+# The cases of events.py that stay wrong. concordfs(7) lists them under "inotify".
+KNOWN_MISSES = (
+    KnownMiss(
+        "no close_write for a script", ("install of a script",), (*UNCHECKED, "plain-client"),
+        ("close_write", "complete files"), Fault.OLD,
+    ),
+    KnownMiss("no close_write after a rename", ("mv before close",), UNCHECKED, ("close_write",), Fault.OLD),
+    KnownMiss(
+        "a half file that was renamed, with --check", ("mv in a slow write",), ("plain-client",),
+        ("create", "close_write"), Fault.HALF | Fault.CUT,
+    ),
+    KnownMiss(
+        "a replaced folder, with --check", ("mv of two folders", "rm -r, mv"), ("plain-client",),
+        ("complete files", "viper"), Fault.OLD,
+    ),
+)
+
+
+@dataclass(frozen=True)
 class Step:
     """A change that has been made on the local disk."""
 
@@ -80,6 +111,22 @@ class Difference:
             ):
                 return excuse
         return None
+
+
+@dataclass(frozen=True)
+class Miss:
+    """A watcher of events.py has done worse than on the local disk."""
+
+    writer: str
+    host: str
+    timing: Timing
+    model: str
+    fault: Fault
+    story: str
+
+    def is_covered_by(self, known: KnownMiss) -> bool:
+        is_listed = self.writer in known.writers and self.host in known.hosts and self.model in known.models
+        return is_listed and self.fault in known.faults
 
 
 def describe(content: bytes) -> str:
@@ -138,6 +185,17 @@ class Judge:
                 self.excused[excuse] += 1
             else:
                 self.fail(f"{difference.change}: {difference.host}: {difference.text}")
+
+    def record_misses(self, misses: Collection[Miss], is_complete: bool) -> None:
+        for x in misses:
+            text = f"{x.writer}: {x.host}: {x.timing.name}: watcher of {x.model}: {x.fault.name}; heard {x.story}"
+            if any(x.is_covered_by(known) for known in KNOWN_MISSES):
+                print(f"known: {text}")
+            else:
+                self.fail(text)
+        for known in KNOWN_MISSES:
+            if is_complete and not any(x.is_covered_by(known) for x in misses):
+                self.fail(f"no more {known.reason}: delete that case here and in concordfs(7)")
 
     def finish(self, is_complete: bool) -> None:
         for sign, count in self.noticed.items():

@@ -127,6 +127,9 @@ class World:
             if host.hook:
                 host.hook.end(1 if host is failing else 0)
 
+    def end_running_hooks(self) -> None:
+        self.end_hooks([host for host in self.hosts if host.hook and host.hook.is_running()])
+
     def await_hooks(self, hosts: Sequence[Host]) -> None:
         for _ in poll("the hooks start"):
             if all(host.hook.is_running() for host in hosts if host.hook):
@@ -137,7 +140,7 @@ class World:
         command = self.program, "wait", "--data", self.folder.parent, "--timeout", f"{TIMEOUT_S}s"
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as wait:
             while wait.poll() is None:
-                self.end_hooks([host for host in self.hosts if host.hook and host.hook.is_running()])
+                self.end_running_hooks()
             if wait.returncode:
                 raise Stuck(f"wait: {wait.communicate()[0]}")
 
