@@ -202,9 +202,9 @@ struct history_query {
     size_t time_count;
     const kv_rev *revisions; /* EFFECT: 1 to HISTORY_PAGE_MAX, ascending. It has pages as DIFF. */
     size_t revision_count;
-    /* TIMES, of one time: the result never changes afterwards, because all entries up to that time
-     * are applied first. That may cost an empty log entry. Fails with FUTURE if the leader's clock
-     * has not reached the time. No read barrier is needed, so set serializable too. */
+    /* TIMES, of one time: the result is final unless a clock is set back, because all entries up to
+     * that time are applied first. That may cost an empty log entry. Fails with FUTURE if the
+     * leader's clock has not reached the time. No barrier is needed, so set serializable too. */
     bool must_be_final;
     const struct feed_query *feed;
     bool want_digests; /* DIFF, only within the member's process */

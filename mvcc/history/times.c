@@ -124,7 +124,8 @@ static enum err_code narrow(const struct history_source *source, struct search *
     return code;
 }
 
-/* Replaces best by the fit of run, unless that is earlier. Only the last run has no high_time. */
+/* Replaces best by the fit of run, if that is the last revision or is not earlier. The last run has
+ * no high_time, and narrow gives it one only if its fit has a successor. */
 static enum err_code search_run(const struct history_source *source, struct search run,
                                 struct search *best)
 {
@@ -132,7 +133,7 @@ static enum err_code search_run(const struct history_source *source, struct sear
         (run.high_time && run.high_time <= run.time))
         return ERR_OK;
     enum err_code code = narrow(source, &run);
-    if (run.low.time >= best->low.time)
+    if (!run.high_time || run.low.time >= best->low.time)
         *best = run;
     return code;
 }
@@ -155,7 +156,8 @@ static enum err_code find_time(const struct history_source *source, const struct
     }
     if (!code)
         code = search_run(source, (struct search){time, first, source->newest + 1, 0}, &best);
-    if (time < oldest && (!best.low.revision || oldest - time < time - best.low.time))
+    bool is_last = best.low.revision && !best.high_time;
+    if (!is_last && time < oldest && (!best.low.revision || oldest - time < time - best.low.time))
         best = (struct search){.high_time = oldest};
     *ret = best.low;
     ret->is_final = best.high_time > time || source->clock > time;

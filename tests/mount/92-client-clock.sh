@@ -1,6 +1,7 @@
 #!/bin/sh
 # After a leader's clock was ahead, and after it was behind, a time selects the version that log
-# shows for it: in commands, and on a member, a client mount and a mounted backup.
+# shows for it: in commands, and on a member, a client mount and a mounted backup. A time after the
+# last change selects the newest version.
 [ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/client.sh"
@@ -12,6 +13,7 @@ now() { date +@%s.%N; }
 set_clock +0
 MOUNT_ENV="$(faketime -m -f +0 env | grep ^LD_PRELOAD=) FAKETIME_TIMESTAMP_FILE=$work/offset FAKETIME_NO_CACHE=1"
 MOUNT_ENV="$MOUNT_ENV FAKETIME_DISABLE_SHM=1 DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 ASAN_OPTIONS=verify_asan_link_order=0"
+shifted=$MOUNT_ENV
 start_source
 MOUNT_ENV=
 mount_client "$work/client" --join "$invitation"
@@ -55,7 +57,9 @@ says "or a leader's clock was ahead"
 
 say "after a restart, a compaction, and in a backup"
 stop_mount
+MOUNT_ENV=$shifted
 start_source
+MOUNT_ENV=
 check_snapshots "$app"
 ends 0 concordfs compact "$at_first"
 ends 0 concordfs snapshot save "$work/backup"
@@ -65,4 +69,28 @@ check_snapshots "$work/old/app"
 ends 0 "$program" umount "$work/old"
 ends 0 "$program" restore "$at_good" "$app/conf"
 is "the restored version" "$(cat "$app/conf")" good
+
+say "a time after the last change"
+# To the history, the first two saves were ahead, and the present time lies between them.
+save early
+set_clock +2h
+save late
+set_clock -60
+save newest
+set_clock +0
+at_present=$(now)
+caught_up "$work/client"
+ends 0 concordfs snapshot save "$work/later"
+ends 0 "$program" snapshot mount "$work/later" "$work/old"
+for folder in "$app" "$work/client" "$work/old/app"; do
+    is "the present version in $folder" "$(cat "$folder/.snapshot/$at_present/conf")" newest
+done
+ends 0 "$program" umount "$work/old"
+is "log --since" "$("$program" log --oneline --since "$at_present" "$app/conf" 2>/dev/null)" ""
+is "diff" "$("$program" diff "$at_present" "$app/conf" 2>/dev/null)" ""
+ends 0 "$program" restore "$at_present" "$app/conf"
+is "the restored version" "$(cat "$app/conf")" newest
+# This comes last, because a pin is a change.
+ends 0 "$program" pin present "$at_present" "$app"
+is "the pin" "$(cat "$app/.snapshot/present/conf")" newest
 finish

@@ -69,14 +69,29 @@ static void a_wrong_clock_hides_no_revision(void **state)
         assert_int_equal(select_at(tree, NOW + cases[i].time), cases[i].revision);
 }
 
+static void a_time_after_the_last_change_selects_it(void **state)
+{
+    struct tree *tree = *state;
+    save_at(tree, NOW + 100, 1); /* the history begins while the clock is ahead */
+    save_at(tree, NOW + 120, 1);
+    kv_rev corrected = save_at(tree, NOW + 10, 1).revision;
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(select_at(tree, NOW + 9), 0);
+        for (kv_time time = 10; time <= 130; time += 10)
+            assert_int_equal(select_at(tree, NOW + time), corrected);
+        history_skip(tree->store, 1000000000); /* skipped revisions are no successors */
+    }
+}
+
 /* The rule, without a search. made has the readable revisions. */
 static struct history_point select_plainly(const struct history_point *made, size_t count,
                                            kv_time time)
 {
     struct history_point best = {0};
-    for (size_t i = 0; i < count; i++)
-        if (made[i].time <= time && (i + 1 == count || made[i + 1].time > time) &&
-            made[i].time >= best.time)
+    if (made[count - 1].time <= time)
+        return made[count - 1];
+    for (size_t i = 0; i + 1 < count; i++)
+        if (made[i].time <= time && made[i + 1].time > time && made[i].time >= best.time)
             best = made[i];
     bool is_before_history = time < made[0].time && made[0].time - time < time - best.time;
     return is_before_history ? (struct history_point){0} : best;
@@ -186,6 +201,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_wrong_clock_hides_no_revision),
+        TEST(a_time_after_the_last_change_selects_it),
         cmocka_unit_test(the_selection_equals_a_plain_scan),
         TEST(another_store_has_its_own_steps),
         TEST(a_scan_keeps_its_progress),
