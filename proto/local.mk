@@ -24,6 +24,7 @@ libbase_a_SOURCES = \
 	proto/base/mutant.c proto/base/mutant.h \
 	proto/base/note.c proto/base/note.h \
 	proto/base/proc.c proto/base/proc.h proto/base/proc_self.c proto/base/proc_self.h \
+	proto/base/watcher.c proto/base/watcher.h \
 	proto/base/rand.c proto/base/rand.h \
 	proto/base/trace.c proto/base/trace.h \
 	proto/base/suggestion.c proto/base/suggestion.h \

@@ -11,6 +11,8 @@ tests_unit_proto_test_log_LDADD = libbase.a $(CMOCKA_LIBS)
 UNIT += tests/unit/proto/test_mount_table
 tests_unit_proto_test_mount_table_LDADD = libbase.a $(CMOCKA_LIBS)
 
+UNIT += tests/unit/proto/test_watcher
+tests_unit_proto_test_watcher_LDADD = libbase.a $(CMOCKA_LIBS)
 UNIT += tests/unit/proto/test_proc
 tests_unit_proto_test_proc_LDADD = libbase.a $(CMOCKA_LIBS)
 

@@ -1,10 +1,7 @@
 #include "fs/kernel/watchers.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -13,14 +10,11 @@
 #include "proto/base/mem.h"
 #include "proto/base/proc.h"
 
-#define INOTIFY_LINK "anon_inode:inotify"
-#define FILEID_INO64_GEN 0x81           /* the type of FUSE's file handles */
-#define KERNEL_MINOR_BITS 20            /* of the kernel's own device numbers */
+#define FILEID_INO64_GEN 0x81 /* the type of FUSE's file handles */
 
 struct watchers {
     bool is_private, is_partial;
-    pid_t process;                      /* that is being read */
-    uint32_t device;                    /* as fdinfo spells it */
+    dev_t device;
     struct watcher *list;               /* by ino */
     size_t count, capacity;
     int64_t due_ms;
@@ -45,44 +39,7 @@ int64_t watchers_due_ms(const struct watchers *watchers) { return watchers->due_
 
 bool watchers_are_partial(const struct watchers *watchers) { return watchers->is_partial; }
 
-/* ---- one line ---- */
-
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/* Exactly size bytes in hex. */
-static bool parse_hex(const char *text, uint8_t *to, size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        int high = hex_digit(text[2 * i]);
-        int low = high < 0 ? -1 : hex_digit(text[2 * i + 1]);
-        if (low < 0)
-            return false;
-        to[i] = (uint8_t)(high << 4 | low);
-    }
-    return hex_digit(text[2 * size]) < 0;
-}
-
-bool watcher_parse(const char *line, struct watcher *ret, uint32_t *ret_device)
-{
-    unsigned long long ino;
-    unsigned watch, device, size, type;
-    if (sscanf(line, "inotify wd:%x ino:%llx sdev:%x", &watch, &ino, &device) != 3)
-        return false;
-    *ret = (struct watcher){.ino = ino};
-    *ret_device = device;
-    const char *at = strstr(line, "fhandle-bytes:"), *bytes = strstr(line, "f_handle:");
-    if (at && bytes && sscanf(at, "fhandle-bytes:%x fhandle-type:%x", &size, &type) == 2 &&
-        size <= sizeof(ret->handle) && parse_hex(bytes + strlen("f_handle:"), ret->handle, size)) {
-        ret->handle_size = size;
-        ret->handle_type = (int)type;
-    }
-    return true;
-}
+/* ---- handles ---- */
 
 struct watcher watcher_of_node(uint64_t ino, uint64_t node)
 {
@@ -102,8 +59,9 @@ uint64_t watcher_node(const struct watcher *watcher)
 
 /* ---- a look ---- */
 
-static void add(struct watchers *watchers, const struct watcher *watcher)
+static void add(void *context, const struct watcher *watcher)
 {
+    struct watchers *watchers = context;
     if (watchers->count == WATCHERS_MAX) {
         watchers->is_partial = true;
         return;
@@ -117,44 +75,21 @@ static void add(struct watchers *watchers, const struct watcher *watcher)
 }
 
 /* Notes that the process cannot be read, which matters unless it cannot be using the mount. */
-static void note_refused(struct watchers *watchers)
+static void note_refused(struct watchers *watchers, pid_t process)
 {
     struct proc_status status;
-    enum proc_answer answer = watchers->is_partial ? PROC_UNKNOWN : proc_read_status(watchers->process, &status);
+    enum proc_answer answer =
+        watchers->is_partial ? PROC_UNKNOWN : proc_read_status(process, &status);
     if (answer == PROC_YES)
         answer = proc_answer_of(!status.is_exiting && (!watchers->is_private || status.uid == getuid()));
     watchers->is_partial = answer != PROC_NO;
 }
 
-static void read_descriptor(void *context, int number, const char *target)
-{
-    struct watchers *watchers = context;
-    char name[32], line[512];
-    FILE *file;
-    if (strcmp(target, INOTIFY_LINK) != 0)
-        return;
-    snprintf(name, sizeof(name), "fdinfo/%d", number);
-    if (proc_open_stream(watchers->process, name, &file) == PROC_UNKNOWN)
-        note_refused(watchers);
-    if (!file)
-        return;
-    while (fgets(line, sizeof(line), file)) {
-        struct watcher watcher;
-        uint32_t device;
-        if (watcher_parse(line, &watcher, &device) && device == watchers->device)
-            add(watchers, &watcher);
-    }
-    if (ferror(file) && proc_failure(errno) == PROC_UNKNOWN)
-        note_refused(watchers);
-    fclose(file);
-}
-
 static void read_process(void *context, pid_t process)
 {
     struct watchers *watchers = context;
-    watchers->process = process;
-    if (proc_each_descriptor(process, read_descriptor, watchers) == PROC_UNKNOWN)
-        note_refused(watchers);
+    if (watcher_each(process, watchers->device, add, watchers) == PROC_UNKNOWN)
+        note_refused(watchers, process);
 }
 
 static int by_ino(const void *a, const void *b)
@@ -183,7 +118,7 @@ void watchers_look(struct watchers *watchers, uint64_t device)
 {
     int64_t begun = used_ns();
     watchers->count = 0;
-    watchers->device = (uint32_t)(major(device) << KERNEL_MINOR_BITS | minor(device));
+    watchers->device = device;
     watchers->is_partial = false;
     if (proc_each_process(read_process, watchers) != PROC_YES)
         watchers->is_partial = true;

@@ -18,18 +18,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/base/watcher.h"
+
 #define WATCHERS_LOOK_SHARE 50
 #define WATCHERS_LOOK_MS_MIN 20
 #define WATCHERS_LOOK_MS_MAX 2000
-#define WATCHERS_MAX 65536              /* watches of one mount; with more, the result is partial */
-#define WATCHER_HANDLE_MAX 32           /* bytes; FUSE's handles have 12 */
-
-struct watcher {
-    uint64_t ino;                       /* st_ino of what is watched */
-    int handle_type;
-    uint32_t handle_size;               /* 0: not known */
-    uint8_t handle[WATCHER_HANDLE_MAX];
-};
+#define WATCHERS_MAX 65536 /* watches of one mount; with more, the result is partial */
 
 struct watchers;
 
@@ -50,9 +44,5 @@ const struct watcher *watchers_find(const struct watchers *watchers, uint64_t in
 struct watcher watcher_of_node(uint64_t ino, uint64_t node);
 /* Returns the nodeid in the handle of watcher. */
 uint64_t watcher_node(const struct watcher *watcher);
-
-/* "inotify wd:1 ino:2f sdev:31 mask:2 ignored_mask:0 fhandle-bytes:c fhandle-type:81 f_handle:0100": a line
- * of fdinfo. False: it is none. ret_device: the kernel's own form of the device number. */
-bool watcher_parse(const char *line, struct watcher *ret, uint32_t *ret_device);
 
 #endif

@@ -208,7 +208,7 @@ enum proc_answer proc_each_descriptor(pid_t id, proc_descriptor_visit visit, voi
 
 /* ---- status ---- */
 
-static uint64_t number_after(const char *text, const char *label, int base)
+uint64_t proc_number(const char *text, const char *label, int base)
 {
     const char *place = proc_labeled(text, label);
     return place ? strtoull(place, NULL, base) : 0;
@@ -216,16 +216,16 @@ static uint64_t number_after(const char *text, const char *label, int base)
 
 bool proc_parse_status(const char *text, struct proc_status *ret)
 {
-    *ret = (struct proc_status){.group = (pid_t)number_after(text, "\nTgid:", 10),
-                                .parent = (pid_t)number_after(text, "\nPPid:", 10),
-                                .uid = (uid_t)number_after(text, "\nUid:", 10),
+    *ret = (struct proc_status){.group = (pid_t)proc_number(text, "\nTgid:", 10),
+                                .parent = (pid_t)proc_number(text, "\nPPid:", 10),
+                                .uid = (uid_t)proc_number(text, "\nUid:", 10),
                                 .is_zombie = proc_labeled(text, "\nState:\tZ") != NULL,
                                 .is_exiting = !proc_labeled(text, "\nVmSize:"),
-                                .pending = number_after(text, "\nSigPnd:", 16),
-                                .shared_pending = number_after(text, "\nShdPnd:", 16),
-                                .blocked = number_after(text, "\nSigBlk:", 16),
-                                .caught = number_after(text, "\nSigCgt:", 16),
-                                .capabilities = number_after(text, "\nCapEff:", 16)};
+                                .pending = proc_number(text, "\nSigPnd:", 16),
+                                .shared_pending = proc_number(text, "\nShdPnd:", 16),
+                                .blocked = proc_number(text, "\nSigBlk:", 16),
+                                .caught = proc_number(text, "\nSigCgt:", 16),
+                                .capabilities = proc_number(text, "\nCapEff:", 16)};
     return proc_labeled(text, "\nCapBnd:") != NULL; /* it follows all of these */
 }
 

@@ -45,6 +45,8 @@ enum proc_answer proc_read(pid_t id, const char *name, char *ret, size_t size);
 enum proc_answer proc_read_link(pid_t id, const char *name, char *ret, size_t size);
 /* Returns the place after label in the text of an entry, or NULL. */
 const char *proc_labeled(const char *text, const char *label);
+/* Returns the number after label, or 0. */
+uint64_t proc_number(const char *text, const char *label, int base);
 
 /* Calls visit for each process. UNKNOWN: there may be others. */
 enum proc_answer proc_each_process(void (*visit)(void *context, pid_t id), void *context);

@@ -8,38 +8,6 @@
 
 #include "fs/kernel/watchers.h"
 
-#define LINE(ino, device)                                                                            \
-    "inotify wd:1 ino:" ino " sdev:" device " mask:fce ignored_mask:0 fhandle-bytes:c "              \
-    "fhandle-type:81 f_handle:000000000100000007000000\n"
-
-static void test_lines(void **state)
-{
-    (void)state;
-    struct watcher watcher;
-    uint32_t device;
-    assert_true(watcher_parse(LINE("2f", "800031"), &watcher, &device));
-    assert_int_equal(watcher.ino, 0x2f);
-    assert_int_equal(device, 0x800031);
-    assert_int_equal(watcher.handle_size, 12);
-    assert_int_equal(watcher.handle_type, 0x81);
-    assert_int_equal(watcher.handle[4], 1);
-    assert_int_equal(watcher.handle[8], 7);
-    assert_true(watcher_parse("inotify wd:1 ino:2f sdev:31 mask:2\n", &watcher, &device));
-    assert_int_equal(watcher.handle_size, 0);
-    /* a handle that is cut, too long, or no number */
-    assert_true(watcher_parse("inotify wd:1 ino:2f sdev:31 mask:2 ignored_mask:0 fhandle-bytes:2 "
-                              "fhandle-type:81 f_handle:00\n", &watcher, &device));
-    assert_int_equal(watcher.handle_size, 0);
-    assert_true(watcher_parse("inotify wd:1 ino:2f sdev:31 fhandle-bytes:ff fhandle-type:81 f_handle:00",
-                              &watcher, &device));
-    assert_int_equal(watcher.handle_size, 0);
-    assert_true(watcher_parse("inotify wd:1 ino:2f sdev:31 fhandle-bytes:1 fhandle-type:81 f_handle:xy",
-                              &watcher, &device));
-    assert_int_equal(watcher.handle_size, 0);
-    assert_false(watcher_parse("pos:\t0\n", &watcher, &device));
-    assert_false(watcher_parse("", &watcher, &device));
-}
-
 static size_t count(const struct watchers *watchers, uint64_t ino)
 {
     size_t found = 0;
@@ -81,6 +49,6 @@ static void test_a_look(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_lines), cmocka_unit_test(test_a_look)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_look)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
