@@ -13,6 +13,7 @@ libcluster_a_SOURCES += \
 	cluster/platform/folder_lock.c cluster/platform/folder_lock.h \
 	cluster/platform/foreign.c cluster/platform/foreign.h \
 	cluster/platform/founding.c cluster/platform/founding.h \
+	cluster/platform/noted_mount.c cluster/platform/noted_mount.h \
 	cluster/platform/path.c cluster/platform/path.h \
 	cluster/platform/remains.c cluster/platform/remains.h \
 	cluster/platform/net_address.c cluster/platform/net_address.h \

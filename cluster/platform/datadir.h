@@ -15,8 +15,8 @@
  * DATA/current names then (mvcc/home/home.h, which also has DATA/arrival, DATA/verdict and
  * DATA/copies/) DATA/discarded/ the store of an unfinished first start, while it is being removed
  *   DATA/conflicts/ content that could not be saved (fs/open/conflict_store.h)
- *   DATA/mount      who serves which mount (fs/program/mount_note.h); see also datadir_is_kept
- *   DATA/restarted  its daemon was restarted after a crash (likewise)
+ *   DATA/mount      who serves which mount (noted_mount.h); see also datadir_is_kept
+ *   DATA/restarted  its daemon was restarted after a crash (fs/program/mount_note.h)
  *   DATA/sock       the local socket   DATA/log      what the daemon says when in the background
  *
  * A folder counts as a member's once its identity stands; before that nothing in it was promised to
