@@ -10,26 +10,42 @@
 
 #define READ_AND_EXECUTE 0555 /* writing does not count, because edits are replaced anyway */
 
-/* An ID of 0 is root's, or not named. So with owner=root:app, the service is the group. */
-static bool is_in_group(const struct file_words *owner, gid_t gid)
+/* What a group is to a user. */
+struct relation {
+    struct file_owner owner;
+    bool is_member;
+    bool is_own; /* it is root's, or has the name of the user; without names, its number */
+};
+
+/* A lookup may run a program or ask a server, so known keeps the relations of one examination. The
+ * primary group says nothing about is_own: "useradd -g www-data" makes it that of a service. */
+static struct relation find_relation(struct buf *known, struct file_owner owner)
 {
-    const struct passwd *user = owner->uid ? getpwuid(owner->uid) : NULL;
-    const struct group *group = user ? getgrgid(gid) : NULL;
+    const struct relation *all = (const void *)known->data;
+    for (size_t i = 0; i < known->size / sizeof *all; i++)
+        if (file_owner_equal(all[i].owner, owner))
+            return all[i];
+    const struct passwd *user = owner.uid ? getpwuid(owner.uid) : NULL;
+    const struct group *group = user ? getgrgid(owner.gid) : NULL;
+    bool is_namesake = group ? strcmp(group->gr_name, user->pw_name) == 0 : owner.gid == owner.uid;
+    struct relation found = {owner, user && user->pw_gid == owner.gid, !owner.gid || is_namesake};
     for (size_t i = 0; group && group->gr_mem[i]; i++)
-        if (strcmp(group->gr_mem[i], user->pw_name) == 0)
-            return true;
-    return (owner->gid && owner->gid == gid) || (user && user->pw_gid == gid);
+        found.is_member |= strcmp(group->gr_mem[i], user->pw_name) == 0;
+    buf_append(known, bytes_of(&found, sizeof found));
+    return found;
 }
 
-/* An ACL that lets anybody in is taken to be meant for the service. */
-static bool can_enter(const struct file_words *owner, const char *folder)
+/* An ID of 0 is root's, or not named. With owner=root:app, the service's user is thus unknown, and
+ * may be anybody whom the folder admits. So is a user whom an ACL admits. */
+static bool can_enter(const struct file_words *owner, const char *folder, const struct stat *about,
+                      struct buf *known)
 {
-    struct stat about;
-    if (stat(folder, &about) != 0 || about.st_mode & S_IXOTH ||
-        (owner->uid && owner->uid == about.st_uid))
+    if (about->st_mode & S_IXOTH || (about->st_uid && (!owner->uid || owner->uid == about->st_uid)))
         return true;
-    return about.st_mode & S_IXGRP && (getxattr(folder, "system.posix_acl_access", NULL, 0) > 0 ||
-                                       is_in_group(owner, about.st_gid));
+    return about->st_mode & S_IXGRP &&
+           ((about->st_gid && (!owner->uid || owner->gid == about->st_gid)) ||
+            getxattr(folder, "system.posix_acl_access", NULL, 0) > 0 ||
+            find_relation(known, (struct file_owner){owner->uid, about->st_gid}).is_member);
 }
 
 static bool is_like(const struct file_entry *other, const struct file_entry *entry)
@@ -40,7 +56,8 @@ static bool is_like(const struct file_entry *other, const struct file_entry *ent
 }
 
 /* The explain functions return why entry causes a warning, or NULL. The caller frees it. */
-static char *explain_parents(const struct installer *installer, const struct file_entry *entry)
+static char *explain_parents(const struct installer *installer, const struct file_entry *entry,
+                             struct buf *known)
 {
     char *full = mem_xformat("%s/%s", installer->options.directory, entry->path), *reason = NULL;
     char *path = full + strlen(installer->options.directory) + 1;
@@ -48,10 +65,17 @@ static char *explain_parents(const struct installer *installer, const struct fil
         *slash = '\0';
         const struct manifest_record *record =
             slash < path ? NULL : sync_manifest_find(&installer->manifest, path);
-        if (!(record && record->ownership == OWNERSHIP_OWNED) && !can_enter(&entry->words, full))
-            reason = mem_xformat("the owner that its rule names cannot enter \"%s\", which sync "
-                                 "does not change; run chown or chmod on that folder",
-                                 full);
+        struct stat about;
+        if ((record && record->ownership == OWNERSHIP_OWNED) || stat(full, &about) != 0 ||
+            can_enter(&entry->words, full, &about, known))
+            continue;
+        /* Other services rely on the group of a folder such as /etc/ssl/private. */
+        reason = mem_xformat("the owner that its rule names cannot enter \"%s\", which sync does "
+                             "not change; %s that folder",
+                             full,
+                             about.st_gid && about.st_mode & S_IXGRP
+                                 ? "if that user needs the file, add it to the group of"
+                                 : "run chown or chmod on");
     }
     free(full);
     return reason;
@@ -65,34 +89,49 @@ static bool get_status(const struct installer *installer, const char *path, stru
     return exists;
 }
 
-/* The group bits of mode are only the mask of an ACL. access may be NULL. */
-static char *explain_acl(const struct file_entry *entry, const struct file_access *access,
-                         unsigned mode)
+/* step is that of a dry run, or NULL. */
+static struct file_owner owner_of(const struct install_step *step,
+                                  const struct manifest_record *record)
 {
-    if (!access || !entry->words.gid ||
-        !(entry->mode & ~acl_plain_mode(buf_bytes(&access->acl), mode) & S_IRGRP))
-        return NULL;
-    return mem_xstrdup("its ACL keeps out the group that its rule names; if that group needs it, "
-                       "run \"setfacl -m g::r\" on it");
+    return step ? file_owner_or(step->owner, step->access.owner) : record->access.owner;
+}
+
+/* Returns the bits that the service needs, as far as the owner of its file shows who that is. A rule
+ * that names a further group means that group. Otherwise it is the user, or the group of root's
+ * file, and with neither it may be anybody. */
+static unsigned find_needed_bits(const struct file_entry *entry, struct file_owner owner,
+                                 struct buf *known)
+{
+    if (!owner.uid)
+        return owner.gid ? S_IRWXU | S_IRWXG : ACCESSPERMS;
+    return entry->words.gid && !find_relation(known, owner).is_own ? S_IRWXU | S_IRWXG : S_IRWXU;
 }
 
 /* A limited mode is read again, because --on-change may have changed it. */
 static char *explain_mode(const struct installer *installer, const struct file_entry *entry,
-                          const struct install_plan *plan)
+                          const struct install_step *step, struct buf *known)
 {
-    const struct install_step *step = plan ? install_plan_find(plan, entry->path) : NULL;
     const struct manifest_record *record = sync_manifest_find(&installer->manifest, entry->path);
+    if (entry->words.fate == FATE_SEED || !(step || record))
+        return NULL;
+    const struct file_access *access = step ? &step->access : &record->access;
     unsigned published = entry->mode, mode = step ? step->wanted.mode : published;
     struct stat about;
     if (record && published & ~record->installed.mode && get_status(installer, entry->path, &about))
         mode = about.st_mode & 0777;
-    if (entry->words.fate == FATE_SEED)
-        return NULL;
-    if (!(published & ~mode & READ_AND_EXECUTE))
-        return explain_acl(entry, step ? &step->access : record ? &record->access : NULL, mode);
-    return mem_xformat("it has mode %o, since the local file allowed no more; publish it with "
-                       "mode %o, or, if it is no secret, run \"chmod %o\" on it",
-                       mode, mode, published);
+    /* The group bits of mode are only the mask of an ACL. */
+    unsigned lacking = published & ~mode & READ_AND_EXECUTE;
+    unsigned masked = published & ~acl_plain_mode(buf_bytes(&access->acl), mode) & S_IRGRP;
+    unsigned needed =
+        lacking || masked ? find_needed_bits(entry, owner_of(step, record), known) : 0;
+    if (lacking & needed)
+        return mem_xformat("it has mode %o, since the local file allowed no more; publish it with "
+                           "mode %o, or, if it is no secret, run \"chmod %o\" on it",
+                           mode, mode, published);
+    if (entry->words.gid && masked & needed)
+        return mem_xstrdup("its ACL keeps out the group that its rule names; if that group needs "
+                           "it, run \"setfacl -m g::r\" on it");
+    return NULL;
 }
 
 /* A folder that the host has given another mode or owner is as it should be. */
@@ -121,6 +160,7 @@ void lockouts_update(struct lockouts *lockouts, const struct installer *installe
     const struct installer_options *options = &installer->options;
     const struct file_entry *reachable = NULL; /* the last file that its owner can reach */
     struct lockouts found = {0};
+    struct buf known = {0};
     size_t count = 0;
     for (size_t i = 0; i < file_set_count(files); i++) {
         const struct file_entry *entry = file_set_at(files, i);
@@ -131,10 +171,11 @@ void lockouts_update(struct lockouts *lockouts, const struct installer *installe
                 reason = explain_umask(installer, files, i);
         } else if (file_entry_has_words(entry)) {
             if ((entry->words.uid || entry->words.gid) && !is_like(reachable, entry)) {
-                reason = explain_parents(installer, entry);
+                reason = explain_parents(installer, entry, &known);
                 reachable = reason ? NULL : entry;
             }
-            reason = reason ? reason : explain_mode(installer, entry, plan);
+            const struct install_step *step = plan ? install_plan_find(plan, entry->path) : NULL;
+            reason = reason ? reason : explain_mode(installer, entry, step, &known);
         }
         if (reason)
             installer_append_path(entry->kind == FILE_FOLDER ? &found.rendered : &found.ruled,
@@ -153,6 +194,7 @@ void lockouts_update(struct lockouts *lockouts, const struct installer *installe
     if (count && strcmp(found.warning, lockouts->warning) != 0)
         options->say(options->context, LOG_LEVEL_WARNING, line);
     free(line);
+    buf_release(&known);
     lockouts_release(lockouts);
     *lockouts = found;
 }

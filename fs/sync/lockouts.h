@@ -1,6 +1,6 @@
 /* Finds installed files that their service may be unable to use on this host:
  *
- *   - A file has a rule, and the mode of a local one still limits who reads or executes it.
+ *   - A file has a rule, and the mode of a local one keeps its service from reading or running it.
  *   - The owner that a rule names cannot enter a folder that sync has not created, up to DIR.
  *   - The umask of a renderer has closed a folder around a public file. A host that had the folder
  *     before knows that from its manifest (install_modes.h), but a new one does not.
