@@ -21,6 +21,10 @@ static const struct {
                                 "; the host keeps it more private than it is published, or the "
                                 "owner in its rule cannot enter a folder; \"concordfs status\" "
                                 "there has the remedy"},
+    [HOST_WARNING_OPENED] = {"opened", "owner= has opened ",
+                             " to the group of root or of the owner; OpenSSH and PostgreSQL refuse "
+                             "such a key; if it is one, run \"chmod 600\" on it in the source, and "
+                             "publish with --modes"},
     [HOST_WARNING_EXPOSED] = {"exposed", "all users can read ",
                               ", although a folder above is private in the cluster; give a secret "
                               "mode 600, or else give that folder mode 755"},

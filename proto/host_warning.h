@@ -15,7 +15,7 @@
 
 #define HOST_WARNINGS_SIZE 512
 #define HOST_WARNING_NAMES_MAX 3
-#define HOST_WARNING_NAMES_SIZE 96 /* so that a list has room for one warning of each kind */
+#define HOST_WARNING_NAMES_SIZE 96 /* so that a list has room for the longest of four kinds */
 
 /* The numbers are sent. */
 enum host_warning_kind {
@@ -25,6 +25,7 @@ enum host_warning_kind {
     HOST_WARNING_EXPOSED,    /* only a folder of the cluster keeps the files private */
     HOST_WARNING_OUTSIDE,    /* files were added outside the PATHs */
     HOST_WARNING_NO_ACCESS,  /* the host keeps files with a rule from their service; since 0.9 */
+    HOST_WARNING_OPENED,     /* a rule has opened files to their owner's own group; since 1.0 */
     HOST_WARNING_KINDS
 };
 

@@ -115,6 +115,7 @@ static void update_warnings(struct engine *engine)
     warnings_set(&disk->warnings, HOST_WARNING_UNREADABLE, &unreadable);
     warnings_set(&disk->warnings, HOST_WARNING_EXPOSED, &disk->exposure.paths);
     warnings_set(&disk->warnings, HOST_WARNING_NO_ACCESS, &disk->lockouts.ruled);
+    warnings_set(&disk->warnings, HOST_WARNING_OPENED, &disk->lockouts.opened);
     warnings_conclude(&disk->warnings);
     engine->state.warnings = disk->warnings.list;
     buf_release(&unreadable);

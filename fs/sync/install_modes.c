@@ -88,6 +88,15 @@ uint32_t modes_find_granted(const struct install_step *step, const struct manife
 
 /* ---- explanations ---- */
 
+bool modes_is_opened(const struct install_step *step, const struct manifest_record *record)
+{
+    bool was_open = record && step->origin != ORIGIN_FOREIGN && record->installed.mode & S_IRGRP &&
+                    file_owner_equal(record->ruled_owner, step->ruled_owner);
+    return step->wanted.kind == TARGET_REGULAR && step->ruled_owner.gid != GID_DEFAULT &&
+           step->wanted.mode & ~step->mode_limit & ~step->access.granted & S_IRGRP &&
+           (!was_open || record->is_opened);
+}
+
 static bool loses_readers(uint32_t before, uint32_t after)
 {
     return before & ~after & (S_IRGRP | S_IROTH);
@@ -111,6 +120,7 @@ void modes_note_change(struct installer *installer, const struct install_step *s
     struct manifest_record *record = step->record;
     const struct file_version *before =
         step->origin == ORIGIN_FOREIGN ? &step->found.version : &record->installed;
+    record->is_opened = modes_is_opened(step, record);
     bool is_comparable = before->kind == step->wanted.kind && !record->ignores_mode;
     if (is_comparable && before->mode == step->wanted.mode)
         return;

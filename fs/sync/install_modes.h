@@ -5,7 +5,7 @@
  *
  *   - With override, those who may read the file get the published execute bits.
  *   - A group that owner= names gets the published bits, unless the file has an ACL, or is
- * published with any bit for others. Git gives every file such bits, so they state nothing.
+ *     published with any bit for others. Git gives every file such bits, so they state nothing.
  */
 #ifndef FS_SYNC_INSTALL_MODES_H
 #define FS_SYNC_INSTALL_MODES_H
@@ -24,6 +24,8 @@ void modes_apply_rules(const struct installer *installer, const struct file_entr
 /* These take a step whose origin and access are known. record may be NULL. */
 uint32_t modes_choose_limit(const struct install_step *step, const struct manifest_record *record);
 uint32_t modes_find_granted(const struct install_step *step, const struct manifest_record *record);
+/* Returns true if step, or an earlier one since the start, lets a group read only by its rule. */
+bool modes_is_opened(const struct install_step *step, const struct manifest_record *record);
 
 /* Logs it if step, a change that has its record, takes read access away. If a renderer does so, the
  * record remembers that until the mode, owner or ACL changes again. */

@@ -6,13 +6,13 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "fs/sync/install_modes.h"
 #include "proto/acl.h"
 
 #define READ_AND_EXECUTE 0555 /* writing does not count, because edits are replaced anyway */
 
-/* What a group is to a user. */
 struct relation {
-    struct file_owner owner;
+    struct file_owner owner; /* the rest is what its group is to its user */
     bool is_member;
     bool is_own; /* it is root's, or has the name of the user; without names, its number */
 };
@@ -61,11 +61,11 @@ static char *explain_parents(const struct installer *installer, const struct fil
 {
     char *full = mem_xformat("%s/%s", installer->options.directory, entry->path), *reason = NULL;
     char *path = full + strlen(installer->options.directory) + 1;
+    struct stat about;
     for (char *slash; !reason && (slash = strrchr(path - 1, '/'));) {
         *slash = '\0';
         const struct manifest_record *record =
             slash < path ? NULL : sync_manifest_find(&installer->manifest, path);
-        struct stat about;
         if ((record && record->ownership == OWNERSHIP_OWNED) || stat(full, &about) != 0 ||
             can_enter(&entry->words, full, &about, known))
             continue;
@@ -89,46 +89,42 @@ static bool get_status(const struct installer *installer, const char *path, stru
     return exists;
 }
 
-/* step is that of a dry run, or NULL. */
-static struct file_owner owner_of(const struct install_step *step,
-                                  const struct manifest_record *record)
-{
-    return step ? file_owner_or(step->owner, step->access.owner) : record->access.owner;
-}
-
-/* Returns the bits that the service needs, as far as the owner of its file shows who that is. A rule
- * that names a further group means that group. Otherwise it is the user, or the group of root's
- * file, and with neither it may be anybody. */
-static unsigned find_needed_bits(const struct file_entry *entry, struct file_owner owner,
-                                 struct buf *known)
+/* The service is a further group that the rule names, or else the file's owner, or else the group
+ * of root's file. With none of these, it may be anybody. */
+static bool matters_to_service(unsigned bits, const struct file_entry *entry,
+                               struct file_owner owner, struct buf *known)
 {
     if (!owner.uid)
-        return owner.gid ? S_IRWXU | S_IRWXG : ACCESSPERMS;
-    return entry->words.gid && !find_relation(known, owner).is_own ? S_IRWXU | S_IRWXG : S_IRWXU;
+        return bits & (owner.gid ? S_IRWXU | S_IRWXG : ACCESSPERMS);
+    return bits & S_IRWXU ||
+           (bits & S_IRWXG && entry->words.gid && !find_relation(known, owner).is_own);
 }
 
-/* A limited mode is read again, because --on-change may have changed it. */
+/* Also adds entry to opened. A limited or opened mode is read again: --on-change may change it. */
 static char *explain_mode(const struct installer *installer, const struct file_entry *entry,
-                          const struct install_step *step, struct buf *known)
+                          const struct install_plan *plan, struct buf *known, struct buf *opened)
 {
+    const struct install_step *step = plan ? install_plan_find(plan, entry->path) : NULL;
     const struct manifest_record *record = sync_manifest_find(&installer->manifest, entry->path);
     if (entry->words.fate == FATE_SEED || !(step || record))
         return NULL;
     const struct file_access *access = step ? &step->access : &record->access;
+    struct file_owner owner = step ? file_owner_or(step->owner, access->owner) : access->owner;
     unsigned published = entry->mode, mode = step ? step->wanted.mode : published;
     struct stat about;
-    if (record && published & ~record->installed.mode && get_status(installer, entry->path, &about))
+    if (record && (published & ~record->installed.mode || record->is_opened) &&
+        get_status(installer, entry->path, &about))
         mode = about.st_mode & 0777;
-    /* The group bits of mode are only the mask of an ACL. */
-    unsigned lacking = published & ~mode & READ_AND_EXECUTE;
-    unsigned masked = published & ~acl_plain_mode(buf_bytes(&access->acl), mode) & S_IRGRP;
-    unsigned needed =
-        lacking || masked ? find_needed_bits(entry, owner_of(step, record), known) : 0;
-    if (lacking & needed)
+    if (mode & S_IRGRP && (step ? modes_is_opened(step, record) : record->is_opened) &&
+        find_relation(known, owner).is_own)
+        installer_append_path(opened, entry->path);
+    if (matters_to_service(published & ~mode & READ_AND_EXECUTE, entry, owner, known))
         return mem_xformat("it has mode %o, since the local file allowed no more; publish it with "
                            "mode %o, or, if it is no secret, run \"chmod %o\" on it",
                            mode, mode, published);
-    if (entry->words.gid && masked & needed)
+    /* The group bits of mode are only the mask of an ACL. */
+    unsigned masked = published & ~acl_plain_mode(buf_bytes(&access->acl), mode) & S_IRGRP;
+    if (entry->words.gid && matters_to_service(masked, entry, owner, known))
         return mem_xstrdup("its ACL keeps out the group that its rule names; if that group needs "
                            "it, run \"setfacl -m g::r\" on it");
     return NULL;
@@ -170,12 +166,13 @@ void lockouts_update(struct lockouts *lockouts, const struct installer *installe
                 !file_entry_is_private(file_set_find(private_source, entry->path)))
                 reason = explain_umask(installer, files, i);
         } else if (file_entry_has_words(entry)) {
+            char *mode_reason = explain_mode(installer, entry, plan, &known, &found.opened);
             if ((entry->words.uid || entry->words.gid) && !is_like(reachable, entry)) {
                 reason = explain_parents(installer, entry, &known);
                 reachable = reason ? NULL : entry;
             }
-            const struct install_step *step = plan ? install_plan_find(plan, entry->path) : NULL;
-            reason = reason ? reason : explain_mode(installer, entry, step, &known);
+            free(reason ? mode_reason : NULL);
+            reason = reason ? reason : mode_reason;
         }
         if (reason)
             installer_append_path(entry->kind == FILE_FOLDER ? &found.rendered : &found.ruled,
@@ -194,6 +191,14 @@ void lockouts_update(struct lockouts *lockouts, const struct installer *installe
     if (count && strcmp(found.warning, lockouts->warning) != 0)
         options->say(options->context, LOG_LEVEL_WARNING, line);
     free(line);
+    bool is_news = !bytes_equal(buf_bytes(&found.opened), buf_bytes(&lockouts->opened));
+    for (const char *path = NULL; is_news && (path = installer_next_path(&found.opened, path));) {
+        line = mem_xformat("warning: owner= has opened \"%s\" to its group; if it is a key, "
+                           "publish it with mode 600",
+                           path);
+        options->say(options->context, LOG_LEVEL_WARNING, line);
+        free(line);
+    }
     buf_release(&known);
     lockouts_release(lockouts);
     *lockouts = found;
@@ -203,4 +208,5 @@ void lockouts_release(struct lockouts *lockouts)
 {
     buf_release(&lockouts->ruled);
     buf_release(&lockouts->rendered);
+    buf_release(&lockouts->opened);
 }

@@ -205,7 +205,7 @@ static bool list_newest(struct host_warnings *list, enum host_warning_kind kind,
     return fits;
 }
 
-/* The kinds take turns, so the newest warning of each has room. */
+/* The kinds take turns, so the newest warning of each comes before any older one. */
 void warnings_conclude(struct warnings *self)
 {
     struct buf dated[HOST_WARNING_KINDS] = {0};

@@ -16,7 +16,7 @@ struct wait_warnings {
 /* Adds the warnings of host that concern revision. With 0, only standing ones do. */
 void wait_warnings_note(struct wait_warnings *warnings, const struct survey_host *host,
                         kv_rev revision);
-/* Appends at most 11 lines for the messages of command. They are safe for a terminal and for the
+/* Appends at most 17 lines for the messages of command. They are safe for a terminal and for the
  * log of a pipeline. */
 void wait_warnings_format(const struct wait_warnings *warnings, const char *command,
                           struct buf *ret);

@@ -83,7 +83,7 @@ static void different_warnings_are_bounded(void **state)
         if (i < 10)
             host_warnings_hide(&entries[i].report.warnings);
     }
-    assert_int_equal(format(REVISION), 14);
+    assert_int_equal(format(REVISION), 17);
     assert_holds(START "10 hosts with files outside the prefix of the credential have warnings\n");
     assert_holds(START "h99, h199, h299, h399, h499 and 5 more: all users can read \"shared\"");
     assert_holds(START "979 more hosts have this warning for other files");
@@ -109,14 +109,14 @@ static void only_those_of_the_change_count(void **state)
     assert_int_equal(format(0), 0);
 }
 
-static void the_longest_warning_of_each_kind_fits(void **state)
+static void the_longest_warnings_of_four_kinds_fit(void **state)
 {
     char path[4096] = "";
     (void)state;
     for (size_t i = 0; i + 3 < sizeof path; i += 2)
         memcpy(path + i, "ä", 3);
     assert_true(warn(0, HOST_WARNING_INVITATION, "", 0, HOST_WARNING_STANDING));
-    for (enum host_warning_kind kind = HOST_WARNING_UNREADABLE; kind < HOST_WARNING_KINDS; kind++)
+    for (enum host_warning_kind kind = HOST_WARNING_EXPOSED; kind < HOST_WARNING_KINDS; kind++)
         assert_true(warn(0, kind, path, KV_PIN_BASE - 1, KV_PIN_BASE - 1));
     assert_false(warn(0, HOST_WARNING_OUTSIDE, path, 1, 1));
     entries[0].report.revision = KV_PIN_BASE - 1;
@@ -158,7 +158,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(equal_warnings_share_a_line, set_up, tear_down),
         cmocka_unit_test_setup_teardown(different_warnings_are_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_those_of_the_change_count, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_longest_warning_of_each_kind_fits, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_longest_warnings_of_four_kinds_fit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_rejection_keeps_them, set_up, tear_down),
         cmocka_unit_test_setup_teardown(any_bytes_are_safe, set_up, tear_down),
     };
