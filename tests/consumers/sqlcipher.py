@@ -1,7 +1,7 @@
 """usage: python3 -m consumers.sqlcipher HERE THERE WORK
 
 A process writes to an encrypted database in HERE, and also has an idle read-only connection, whose version
-another host has replaced in THERE. That host must wait for the transaction, and every commit must stay.
+another host has replaced or emptied in THERE. That host must wait for the transaction, and every commit must stay.
 
 SQLite shares the locks of its connections by inode number. If it saw two numbers, unlocking or closing one
 connection would release the locks of the other. SQLCipher differs from SQLite in what a mount could recognize:
@@ -53,20 +53,28 @@ def run_shell(path: Path, sql: str) -> list[str]:
     return [line for line in result.stdout.splitlines() if line != "ok"]  # SQLCipher 4 confirms the key
 
 
-def play(here: Path, there: Path, idle_past: str, ending: str) -> list[str]:
+def play(here: Path, there: Path, idle_past: str, change: str, ending: str) -> list[str]:
     """Returns what went wrong."""
     faults = []
     run_shell(there, "create table t (x)")
-    if there.read_bytes().startswith(b"SQLite"):
+    saved = there.read_bytes()
+    if saved.startswith(b"SQLite"):
         return ["the database is not encrypted"]
     idle = Connection(here, OPEN_READONLY)
     if idle_past == "used":
         idle.execute("select * from t")
-    run_shell(there, "insert into t values ('before')")
+    if change == "emptied":
+        there.write_bytes(b"")
+    else:
+        run_shell(there, "insert into t values ('before')")
     committed = ["before"]
 
     # The idle connection has the real inode number, so only one that is opened now could get another.
     late = Connection(here, OPEN_READONLY)
+    if change == "emptied":  # the connections remember the salt, so the same database comes back
+        there.write_bytes(saved)
+        run_shell(there, "insert into t values ('before')")
+        late.execute(KEY)  # it has found no salt in the empty file
     writer = Connection(here, OPEN_READWRITE)
     writer.execute("begin immediate")
     for reader in late, idle:
@@ -101,10 +109,10 @@ def play(here: Path, there: Path, idle_past: str, ending: str) -> list[str]:
 def main() -> int:
     here, there = map(Path, sys.argv[1:3])
     failures = 0
-    for idle_past, ending in itertools.product(("unused", "used"), ("open", "closed")):
-        name = f"{idle_past}-{ending}.db"
+    for case in itertools.product(("unused", "used"), ("written", "emptied"), ("open", "closed")):
+        name = f"{'-'.join(case)}.db"
         try:
-            faults = play(here / name, there / name, idle_past, ending)
+            faults = play(here / name, there / name, *case)
         except Failed as error:
             faults = [str(error)]
         print(f"wrong: {name}: {'; '.join(faults)}" if faults else f"--- {name}: the other host had to wait")

@@ -1,6 +1,6 @@
 #!/bin/sh
 # A process with several connections to an SQLite database keeps its lock, although an idle one has
-# a version that another host has replaced.
+# a version that another host has replaced, or the process has read the file as a log before.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/three.sh

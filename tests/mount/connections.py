@@ -54,6 +54,20 @@ def check(idle_past: str, mode: str) -> None:
     assert write_elsewhere(name)
 
 
+def check_beside(name: str, plain: list[int]) -> None:
+    """Connects read-only while the descriptors in plain are open, and then writes."""
+    with closing(connect(name, "ro")) as reader:
+        # On any filesystem, a later close would release the locks of the process.
+        for descriptor in plain:
+            os.close(descriptor)
+        with closing(connect(name, "rw")) as writer:
+            writer.execute("create table if not exists t (x)")
+            writer.execute("begin immediate")
+            reader.execute("select count(*) from t").fetchall()
+            if write_elsewhere(name):
+                print(name, "was written by another host under a lock")
+
+
 def check_download(flags: int, reopens: bool) -> None:
     """A read-only connection begins while the process reads an old version as a plain file."""
     name = f"download-{flags}-{reopens}.db"
@@ -63,18 +77,27 @@ def check_download(flags: int, reopens: bool) -> None:
     assert write_elsewhere(name)
     if reopens:
         downloads.append(os.open(HERE / name, flags))
-    with closing(connect(name, "ro")) as reader:
-        # On any filesystem, a later close would release the locks of the process.
-        for download in downloads:
-            os.close(download)
-        with closing(connect(name, "rw")) as writer:
-            writer.execute("begin immediate")
-            reader.execute("select count(*) from t").fetchall()
-            if write_elsewhere(name):
-                print(name, "was written by another host under a lock")
+    check_beside(name, downloads)
+
+
+def check_text(past: str, emptier: Path, is_filled: bool) -> None:
+    """The process holds a text version, as the follower of a log does. The file is emptied, and
+    becomes a database after or before a read-only connection begins."""
+    name = f"text-{past}-{emptier == HERE}-{is_filled}.db"
+    (THERE / name).write_text("no database\n")
+    texts = [os.open(HERE / name, os.O_RDONLY)]
+    if past != "unread":
+        os.read(texts[0], 4096)
+    subprocess.run(["sh", "-c", ': >"$0"', emptier / name], check=True)
+    if past in ("reopened", "appending"):
+        texts.append(os.open(HERE / name, os.O_RDONLY if past == "reopened" else os.O_WRONLY | os.O_APPEND))
+    assert not is_filled or write_elsewhere(name)
+    check_beside(name, texts)
 
 
 for arguments in itertools.product(("empty", "unused", "used"), ("ro", "rw")):
     check(*arguments)
 for opening in itertools.product((os.O_RDONLY, os.O_RDONLY | os.O_NONBLOCK), (False, True)):
     check_download(*opening)
+for emptying in itertools.product(("unread", "read", "reopened", "appending"), (HERE, THERE), (False, True)):
+    check_text(*emptying)
