@@ -90,6 +90,7 @@ LONG_TESTS = \
 	tests/script/recovered-copy \
 	tests/script/guide-security \
 	tests/mount/86-no-quorum.sh \
+	tests/mount/86-failed-close.sh \
 	tests/script/guide-monitoring \
 	tests/script/guide-distribute \
 	tests/mount/77-whole-files.sh \
