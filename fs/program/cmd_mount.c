@@ -162,7 +162,8 @@ static int start_planned(struct mount_arguments *arguments, const struct plan *p
     arguments->as_given = *options;
     options->as_given = &arguments->as_given;
     if (options->owner && !plan->is_client)
-        return cmd_usage("mount", "-o owner= is for client mounts; on a member, use chown");
+        return cmd_usage("mount", "-o %s= is for client mounts; on a member, run chown on files",
+                         mount_options_names(options, "chown") ? "chown" : "owner");
     if (options->times == MOUNT_TIMES_ARRIVAL && !plan->is_client)
         return cmd_usage("mount", "-o times=arrival is for client mounts; a member always shows the "
                                   "times of the cluster");
@@ -220,6 +221,8 @@ static int start_first(struct mount_arguments *arguments)
     enum err_code code = make_plan(arguments, &plan, &err);
     if (!code && !plan.is_client)
         warn_of_source(arguments);
+    if (!code)
+        mount_arguments_find_lost_owner(arguments);
     if (code)
         status = supervisor_status(code, cmd_fail("mount", code, &err));
     else if (plan.is_restarted)

@@ -83,7 +83,7 @@ static const struct option_row options[] = {
     {"salvage", 0, NULL, "mount: accept a damaged backup, and name the files that may be wrong",
      OPTION_FLAG(struct choices, mount.salvages), .actions = "mount", .since = 5},
     {"options", 'o', "OPTION,...",
-     "mount: prefix=KEY/ allow_other owner=USER:GROUP uid=N gid=N fmask=022 dmask=022 noexec",
+     "mount: prefix=KEY/ allow_other chown=USER:GROUP uid=N gid=N fmask=022 dmask=022 noexec",
      OPTION_TEXT(struct choices, mount.options), .actions = "mount", .is_once = true, .since = 4,
      .is_letter_new = true},
     {"name", 0, "NAME", "the name of the restored member (default: the host name)",

@@ -11,6 +11,7 @@
 #include "fs/kernel/mount_error.h"
 #include "fs/program/covered.h"
 #include "fs/program/mount.h"
+#include "fs/program/shown_owner.h"
 #include "fs/program/successor.h"
 
 struct member_mount {
@@ -134,6 +135,7 @@ static enum err_code serve(struct member_mount *self, struct err *err)
     mount->events = member_events(self->member);
     if (options.reported_prefix)
         on_hook_changed(mount);
+    shown_owner_warn_of_loss(mount);
     covered_warn_of_files(mount, "to share them, unmount, move them elsewhere, mount again, and "
                                  "copy them in");
     code = mount_open(mount, member_kv(self->member), err);

@@ -106,7 +106,7 @@ static const struct option_row mount_rows[] = {
          "     restart_limit=N         give up at the Nth crash in a minute; default: 3\n"
          "     uid=N gid=N             the owner of files that have none stored\n"
          "     fmask=022 dmask=022     the masks of files and folders without a stored mode\n"
-         "     owner=USER:GROUP        the owner of all files of a client mount\n"
+         "     chown=USER:GROUP        the owner of all files of a client mount; also owner=\n"
          "     times=arrival|cluster   the times of a client mount; arrival with --on-change\n"
          "     max_file_size=SIZE      refuse larger files\n"
          "     allow_other             admit other users; root's default, unless noallow_other\n"
@@ -323,31 +323,55 @@ static enum err_code take_omitted_flags(struct mount_options *options, const cha
     return code;
 }
 
-/* Without a line of fstab for directory, ret has no options. */
-static void read_fstab_line(const char *directory, struct mount_options *ret)
+/* Without a line of fstab for directory whose options contain part, ret has no options. Resolving
+ * a path can block, so other lines are skipped, and so are those below directory: after a crash,
+ * no daemon responds there. */
+static void read_fstab_line(const char *directory, const char *part, struct mount_options *ret)
 {
+    size_t size = strlen(directory);
     struct configured configured;
     mount_options_init(ret, 0, 0, false);
     ret->is_sloppy = true;
     configured_read(&configured);
     for (size_t i = 0; i < configured.count; i++) {
         const struct configured_member *member = &configured.members[i];
-        if (member->options && path_is_same(member->mountpoint, directory))
+        const char *place = member->mountpoint;
+        if (!member->options || !strstr(member->options, part) ||
+            (strncmp(place, directory, size) == 0 && place[size] == '/'))
+            continue;
+        if (path_is_same(place, directory))
             (void)!mount_options_parse(ret, member->options, &(struct err){0});
     }
     configured_release(&configured);
 }
 
-/* Returns true if the restriction name was written after dev_suid. util-linux's mount moves it to
- * the front, so only the line of fstab shows the order. If that line neither has nor implies it, it
- * is taken for an argument of mount(8), and those come last. */
+void mount_arguments_find_lost_owner(struct mount_arguments *arguments)
+{
+    struct mount_options *options = &arguments->options, line;
+    if (!arguments->is_helper || options->owner)
+        return;
+    read_fstab_line(arguments->directory, "owner=", &line);
+    if (line.owner)
+        options->lost_owner = mount_options_keep(options, mem_xstrdup(line.owner));
+    mount_options_release(&line);
+}
+
+/* Returns true if line has a word for which mount(8) adds nosuid and nodev. */
+static bool implies_restrictions(const struct mount_options *line)
+{
+    return mount_options_names(line, "user") || mount_options_names(line, "users") ||
+           mount_options_names(line, "group") ||
+           (mount_options_names(line, "owner") && !line->owner);
+}
+
+/* Returns true if the restriction name was written after dev_suid. util-linux 2.38 moves it to the
+ * front, so only the line of fstab shows the order. If that line neither has nor implies it, it is
+ * taken for an argument of mount(8), and those come last. */
 static bool follows_dev_suid(const struct mount_options *passed, const struct mount_options *line,
                              const char *name, bool is_last_in_line)
 {
     bool follows_in_line = line->allow_dev_suid && is_last_in_line;
-    bool is_of_line = mount_options_names(line, name) || mount_options_names(line, "user") ||
-                      mount_options_names(line, "users") || mount_options_names(line, "group") ||
-                      (mount_options_names(line, "owner") && !line->owner);
+    bool is_of_line = mount_options_names(line, name) || implies_restrictions(line);
     if (!has_general_flags(passed))
         return follows_in_line;
     return mount_options_names(passed, name) && (follows_in_line || !is_of_line);
@@ -357,12 +381,29 @@ static bool follows_dev_suid(const struct mount_options *passed, const struct mo
 static void restore_restrictions(struct helper *helper, const char *directory)
 {
     struct mount_options *options = &helper->arguments.options, line;
-    read_fstab_line(directory, &line);
+    read_fstab_line(directory, "", &line);
+    /* Implied restrictions count as earlier, although newer versions put them at their word. */
+    if (has_general_flags(options) && implies_restrictions(&line))
+        options->no_suid = options->no_dev = false;
     options->no_suid |= follows_dev_suid(options, &line, "nosuid", line.no_suid);
     options->no_dev |= follows_dev_suid(options, &line, "nodev", line.no_dev);
-    helper->text = mount_options_keep(options, mem_xformat("%s%s%s", helper->text,
+    helper->text = mount_options_keep(options, mem_xformat("%s,dev_suid%s%s", helper->text,
                                                            options->no_suid ? ",nosuid" : "",
                                                            options->no_dev ? ",nodev" : ""));
+    mount_options_release(&line);
+}
+
+/* From util-linux 2.39 on, a later nouser or nousers also cancels the noexec that is implied. */
+static void restore_noexec(struct helper *helper, const char *directory)
+{
+    struct mount_options *options = &helper->arguments.options, line;
+    if (mount_options_decides(options, "noexec") ||
+        !(mount_options_names(options, "nouser") || mount_options_names(options, "nousers")))
+        return;
+    read_fstab_line(directory, "user", &line);
+    options->no_exec = mount_options_names(&line, "user") || mount_options_names(&line, "users");
+    if (options->no_exec)
+        helper->text = mount_options_keep(options, mem_xformat("%s,noexec", helper->text));
     mount_options_release(&line);
 }
 
@@ -381,6 +422,7 @@ static int take_helper_operands(void *state, const struct command_line *line)
         return CMD_OK;
     if (helper->arguments.options.allow_dev_suid)
         restore_restrictions(helper, line->words[1]);
+    restore_noexec(helper, line->words[1]);
     if (mount_options_names(&helper->arguments.options, "remount")) {
         helper->arguments.remount = helper->text;
         helper->arguments.directory = line->words[1];

@@ -21,5 +21,8 @@ struct mount_arguments {
 
 /* Returns the name of a given option that only a member has, or NULL. */
 const char *mount_arguments_member_option(const struct mount_arguments *arguments);
+/* Sets options.lost_owner. From util-linux 2.39 on, mount(8) takes owner=USER for its own word
+ * "owner". Resolves mount points, so it is only for the first process of a mount. */
+void mount_arguments_find_lost_owner(struct mount_arguments *arguments);
 
 #endif

@@ -34,6 +34,8 @@ static const struct option options_table[] = {
     /* A stored view is compared as a text, so the order of its options must not change. */
     {"prefix", TEXT, AT(fs.prefix), 0, NULL, FOR_ALL, KEPT_IN_VIEW},
     {"owner", TEXT, AT(owner), 0, NULL, FOR_ALL, KEPT_IN_VIEW},
+    /* The spelling that survives mount(8). It is kept as owner=, which older releases can read. */
+    {"chown", TEXT, AT(owner), 0, NULL, FOR_ALL, NOT_KEPT},
     {"uid", NUMBER, AT(fs.uid), 0, NULL, FOR_MOUNT | FOR_BACKUP, KEPT_IN_VIEW},
     {"gid", NUMBER, AT(fs.gid), 0, NULL, FOR_MOUNT | FOR_BACKUP, KEPT_IN_VIEW},
     {"fmask", OCTAL, AT(fs.fmask), 0, NULL, FOR_ALL, KEPT_IN_VIEW},
@@ -115,6 +117,22 @@ static const struct option options_table[] = {
     {"comment", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
     {"default_permissions", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
     {"remount", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    /* mount(8) passes these on from util-linux 2.39. Each only cancels an earlier word, which it
+     * has removed by then. So suid and dev enable nothing: that takes dev_suid. */
+    {"suid", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"dev", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"atime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"diratime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"norelatime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nostrictatime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nolazytime", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"noiversion", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nomand", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"loud", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"symfollow", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nousers", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"noowner", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
+    {"nogroup", PASSED_OVER, 0, 0, NULL, FOR_MOUNT, NOT_KEPT},
     /* Without a line in fstab, mount(8) takes the options of a remount from the mount table. */
     {"user_id", PASSED_OVER, 0, OF_TABLE, NULL, FOR_MOUNT, NOT_KEPT},
     {"group_id", PASSED_OVER, 0, OF_TABLE, NULL, FOR_MOUNT, NOT_KEPT},
@@ -246,6 +264,8 @@ static void note_value(struct mount_options *options, const struct option *optio
     for (size_t i = 0; i < ARRAY_COUNT(options_table); i++)
         if (sets_same_field(&options_table[i], option))
             options->values[i] = NULL;
+    if (strcmp(option->name, "chown") == 0)
+        option = option_find("owner", strlen("owner"));
     options->values[option - options_table] = value ? value : "";
 }
 
@@ -436,16 +456,16 @@ char *mount_options_keep(struct mount_options *options, char *text)
 enum err_code mount_options_parse(struct mount_options *options, const char *text, struct err *err)
 {
     char *word = mount_options_keep(options, mem_xstrdup(text));
+    enum err_code first = ERR_OK;
     while (word) {
         char *comma = find_end(word);
         if (comma)
             *comma = 0;
-        enum err_code code = take_word(options, word, err);
-        if (code != ERR_OK)
-            return code;
+        enum err_code code = take_word(options, word, first ? NULL : err);
+        first = first ? first : code;
         word = comma ? comma + 1 : NULL;
     }
-    return ERR_OK;
+    return first;
 }
 
 /* ---- remounts ---- */

@@ -6,7 +6,7 @@
 #include "fs/tree/fs.h"
 
 #define MOUNT_RESTART_LIMIT_DEFAULT 3
-#define MOUNT_OPTIONS_MAX 96
+#define MOUNT_OPTIONS_MAX 112
 
 enum mount_restart { MOUNT_RESTART_OFF, MOUNT_RESTART_ON, MOUNT_RESTART_UNSAID };
 enum mount_times { MOUNT_TIMES_ARRIVAL, MOUNT_TIMES_CLUSTER, MOUNT_TIMES_UNSAID };
@@ -24,7 +24,8 @@ struct mount_options {
     bool is_sloppy;          /* unknown options are passed over */
     const char *data_path;   /* data=; NULL: the default */
     const char *member_name; /* name= */
-    const char *owner;       /* owner=; NULL: not said. shown_owner_resolve makes fs.owner of it */
+    const char *owner;       /* chown= or owner=, for shown_owner_resolve; NULL: not said */
+    const char *lost_owner;  /* an owner= of fstab that mount(8) has not passed on; NULL: none */
     bool has_fmask, has_ids; /* fmask= was given; uid= or gid= was */
     bool has_prefix, has_reads;   /* they were given */
     const char *on_change, *check, *probe; /* NULL: none */
@@ -48,7 +49,7 @@ struct mount_options {
 
 /* Everything at its default; is_root: allow_other is on. */
 void mount_options_init(struct mount_options *options, uid_t uid, gid_t gid, bool is_root);
-/* Reads one -o text over what is there. INVALID: names the option. */
+/* Reads one -o text over what is there. INVALID: names the first bad option; the others are read. */
 enum err_code mount_options_parse(struct mount_options *options, const char *text,
                                   struct err *err) MUST_USE;
 /* Sets one option. value may have commas, and is borrowed. INVALID. */

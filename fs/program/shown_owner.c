@@ -19,8 +19,7 @@ static bool parse_id(const char *text, uint32_t *ret)
 
 static enum err_code unknown(const char *kind, const char *name, struct err *err)
 {
-    return err_set(err, ERR_IO,
-                   "-o owner=: this host has no %s \"%s\"; create it, or give a number", kind,
+    return err_set(err, ERR_IO, "this host has no %s \"%s\"; create it, or give a number", kind,
                    name);
 }
 
@@ -34,7 +33,7 @@ static enum err_code find_user(const char *name, bool takes_group, struct layout
         return ERR_OK;
     const struct passwd *user = is_number ? getpwuid(owner->uid) : getpwnam(name);
     if (!user && is_number)
-        return err_set(err, ERR_IO, "-o owner=: user %s has no login group; give USER:GROUP", name);
+        return err_set(err, ERR_IO, "user %s has no login group; give USER:GROUP", name);
     if (!user)
         return unknown("user", name, err);
     owner->uid = user->pw_uid;
@@ -59,13 +58,13 @@ enum err_code shown_owner_resolve(struct mount_options *options, struct err *err
 {
     if (!options->owner)
         return ERR_OK;
-    /* Private keys have mode 0600, unless both owner= and fmask= are given. */
+    /* Private keys have mode 0600, unless both an owner and fmask= are given. */
     struct layout_owner owner = {.opens_guarded = options->has_fmask};
     char *group = mem_xstrdup(options->owner), *user = strsep(&group, ":");
     bool has_group = group && group[0];
     enum err_code code = ERR_OK;
     if ((!user[0] && !has_group) || (has_group && strchr(group, ':')))
-        code = err_set(err, ERR_INVALID, "-o owner= needs USER, USER:GROUP or :GROUP, not \"%s\"",
+        code = err_set(err, ERR_INVALID, "it needs USER, USER:GROUP or :GROUP, not \"%s\"",
                        options->owner);
     if (!code && user[0])
         code = find_user(user, group && !has_group, &owner, err);
@@ -74,7 +73,8 @@ enum err_code shown_owner_resolve(struct mount_options *options, struct err *err
     if (!code)
         options->fs.owner = owner;
     free(user);
-    return code;
+    const char *name = mount_options_names(options, "chown") ? "chown" : "owner";
+    return code ? err_wrap(err, code, "-o %s=", name) : ERR_OK;
 }
 
 void shown_owner_set_default(struct mount_options *options)
@@ -86,13 +86,28 @@ void shown_owner_set_default(struct mount_options *options)
     owner->uid = geteuid();
 }
 
+/* The line's value is not applied instead: mount(8) may have used another line, and a daemon that
+ * starts after a crash could find another value. */
+void shown_owner_warn_of_loss(const struct mount *mount)
+{
+    const char *lost = mount->options->lost_owner, *remembered = mount->options->owner;
+    if (!lost || (remembered && strcmp(remembered, lost) == 0))
+        return;
+    char *line = mem_xformat(
+        "warning: owner= in /etc/fstab has no effect, because mount(8) has not passed it on; %s",
+        mount->handover->is_client ? "write chown= in its place, then unmount and mount again"
+                                   : "remove it, since it and chown= are only for client mounts");
+    daemon_announce(mount->daemon, line);
+    free(line);
+}
+
 const char *shown_owner_warning(const struct mount_options *options)
 {
     if (!options->owner && (options->has_ids || options->has_fmask))
         return "uid=, gid= and fmask= do not apply to keys that authentication makes private: "
-               "these have the mode 0600; let a service read them with -o owner=USER:GROUP";
+               "these have the mode 0600; let a service read them with -o chown=USER:GROUP";
     if (options->owner && options->owner[0] == ':' && !options->has_fmask)
-        return "keys that authentication makes private have the mode 0600; let the group of owner= "
+        return "keys that authentication makes private have the mode 0600; let the given group "
                "read them with -o fmask=027";
     return NULL;
 }

@@ -1,6 +1,7 @@
 #!/bin/sh
-# mount -o remount, with the real mount(8): for a line of fstab, without one, and for a client mount.
-# shellcheck disable=SC2016
+# Lines of fstab and mount -o remount, with the real mount(8). All versions of that must give the same owners and flags;
+# tests/portable/new-mount.sh puts newer ones on the PATH.
+# shellcheck disable=SC2016,SC2317
 [ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -73,19 +74,19 @@ umount "$work/bind"
 
 say "a remount that bypasses the daemon is reported when it stops events"
 # A watch for IN_CREATE (0x100). "mount -i" then changes the flags without calling mount.concordfs.
+# With a source it adds no options of the filesystem, which newer versions would pass to the kernel, and FUSE would refuse.
 python3 -c 'import ctypes, sys, time
 libc = ctypes.CDLL(None)
 libc.inotify_add_watch(libc.inotify_init(), sys.argv[1].encode(), 0x100)
 time.sleep(300)' "$mnt" &
 watcher=$!
-mount -i -o remount,ro "$mnt"
-# shellcheck disable=SC2317
+mount -i -o remount,ro concordfs:/ "$mnt"
 is_reported() { concordfs put "/event$((events += 1))" 1 >/dev/null && grep -q "inotify does not report" "$data/log"; }
 events=0
 until_true "the warning" is_reported
 kill "$watcher"
 wait "$watcher" 2>/dev/null || :
-mount -i -o remount,rw,nosuid,nodev "$mnt"
+mount -i -o remount,rw,nosuid,nodev concordfs:/ "$mnt"
 
 say "without a line in fstab, the rw of the mount table does not end ro"
 ends 0 mount -o remount,ro "$mnt"
@@ -117,11 +118,14 @@ say "a client mount keeps its owner, and stays read-only"
 mkdir "$app" "$web"
 echo 8080 >"$app/port"
 until_true "an invitation" invite
-line "$web" "join=$invitation,owner=12:34,reads=lease,ro"
+line "$web" "join=$invitation,chown=12:34,reads=lease,ro"
 mount "$web"
 note_client "$web"
 ends 0 mount -o remount "$web"
-fails_with 'cannot change the option "owner"' mount -o remount,owner=56 "$web"
+fails_with 'cannot change the option "chown"' mount -o remount,chown=56 "$web"
+remount_web() { "$work/sbin/mount.concordfs" concordfs:/ "$web" -o "remount,ro,$1"; }
+ends 0 remount_web owner=12:34
+fails_with 'cannot change the option "owner"' remount_web owner=56
 fails_with "always read-only" mount -o remount,rw "$web"
 : >"$LIBMOUNT_FSTAB"
 ends 0 mount -o remount,noexec "$web"
@@ -129,11 +133,75 @@ crash "$web"
 is "the owner and the flags" "$(stat -c %u:%g "$web/port") $(flags "$web")" "12:34 noexec nosuid"
 fails_with "Read-only" touch "$web/new"
 "$program" umount "$web"
+
+say "owner= in fstab works, or causes a warning if mount(8) drops it"
+mkdir "$work/etc"
+: >"$work/etc/fstab"
+mount -t overlay -o "lowerdir=$work/etc:/etc" overlay /etc
+mount --bind "$LIBMOUNT_FSTAB" /etc/fstab
+warnings() { grep -c 'warning: owner= in /etc/fstab has no effect.*chown=' "$@" || :; }
+shows() { # the options in fstab, the owner and the number of warnings, and a command
+    line "$web" "data=$work/own,$1"
+    what="$* " wanted=$2
+    shift 2
+    rm -f "$work/own/log"
+    ends 0 "$@" "$web"
+    note_client "$web"
+    is "$what" "$(stat -c %u:%g "$web/port") $(warnings "$work/err")" "$wanted"
+    crash "$web"
+    is "$what after a crash, and its log" "$(stat -c %u:%g "$web/port") $(warnings "$work/own/log")" "$wanted"
+    "$program" umount "$web"
+}
+# As util-linux 2.39 and later call the helper.
+dropping() { "$work/sbin/mount.concordfs" -o "rw,data=$work/own,nosuid,nodev,$1" concordfs:/ "$2"; }
+if mount --version | grep -q 'util-linux 2\.\(2[0-9]\|3[0-8]\)'; then old_spelling="12:34 0"; else old_spelling="0:0 1"; fi
+shows "join=$invitation,owner=12:34" "$old_spelling" mount
+shows "join=$invitation,uid=root,owner=12:34" "0:0 1" dropping "join=$invitation"
+shows "join=$invitation,owner" "0:0 0" mount
+shows "join=$invitation,owner=1:2,chown=12:34" "12:34 0" mount
+shows "join=$invitation" "12:34 0" mount -o chown=12:34
+# Without join=, the mount has the remembered owner.
+shows owner=12:34 "12:34 0" dropping nofail
+shows owner=56 "12:34 1" dropping nofail
 "$program" umount "$mnt"
+line "$mnt" "data=$data,owner=12"
+ends 0 "$work/sbin/mount.concordfs" concordfs:/ "$mnt" -o "rw,data=$data,nosuid,nodev"
+holds "the warning of a member" "$(cat "$work/err")" "only for client mounts"
+"$program" umount "$mnt"
+
+say "the general options of mount(8)"
+has_flags() { # the options in fstab, and the flags that result
+    line "$mnt" "data=$data,$1"
+    for how in "" -oremount; do
+        ends 0 mount $how "$mnt"
+        is "the flags of mount $how with $1" \
+            "$(findmnt -n -o OPTIONS "$mnt" | tr , '\n' | grep -x 'no\(exec\|suid\|dev\|atime\)' | sort | xargs)" "$2"
+    done
+    ends 0 "$program" umount "$mnt"
+}
+cancelling=suid,dev,exec,async,atime,diratime,norelatime,nostrictatime,nolazytime,noiversion,nomand,loud,symfollow
+cancelling=$cancelling,nouser,nousers,noowner,nogroup
+has_flags defaults,suid,dev,atime "noatime nodev nosuid"
+has_flags "$cancelling" "noatime nodev nosuid"
+has_flags nosuid,suid,nodev,dev "noatime nodev nosuid"
+has_flags user,suid,dev "noatime nodev noexec nosuid"
+has_flags users,exec,suid "noatime nodev nosuid"
+has_flags owner,suid,dev "noatime nodev nosuid"
+has_flags user,nouser "noatime nodev noexec nosuid"
+has_flags user,exec,nouser "noatime nodev nosuid"
+has_flags dev_suid,nosuid,nodev,suid "noatime nodev"
+has_flags dev_suid,suid,nosuid "noatime nosuid"
+has_flags dev_suid,user "noatime noexec"
+has_flags dev_suid,owner,nodev "noatime nodev"
+# mount(8) turns the name into a number, but the line has it.
+has_flags user,uid=root,dev_suid,nosuid "noatime noexec nosuid"
+ends 0 "$work/sbin/mount.concordfs" concordfs:/ "$mnt" -f -o "rw,$cancelling"
+# A restriction that the mount cannot give is never ignored.
+fails_with "unknown mount option" mount -o nosymfollow "$mnt"
+umount /etc/fstab /etc
 
 say "busybox's mount does not pass ro and noexec to the helper"
 line "$mnt" "data=$data,ro,noexec"
-mkdir "$work/etc"
 cp "$LIBMOUNT_FSTAB" "$work/etc/fstab"
 mount -t overlay -o "lowerdir=$work/etc:/etc" overlay /etc
 ends 0 "$work/sbin/mount.concordfs" concordfs:/ "$mnt" -o "data=$data"
