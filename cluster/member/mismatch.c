@@ -3,9 +3,11 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
+#include "proto/status.h"
 
 #define PERIOD_NS (250 * NS_PER_MS)
 #define LASTING_NS (1500 * NS_PER_MS)
+#define ONE_WAY_PERIODS 20 /* not a time, to which a pause of this process would add */
 /* The message can alternate when the addresses of a peer are tried in turn. */
 #define LOG_AGAIN_NS (600 * NS_PER_S)
 
@@ -93,7 +95,28 @@ static char *describe(const struct common *common, raft_id id, const struct peer
     return text;
 }
 
+static char *describe_one_way(const struct common *common, const struct membership_member *member)
+{
+    struct peer_status peer;
+    const struct membership_member *self =
+        membership_find(&common->membership, common->identity.member_id);
+    bool is_self = self && peers_find(common->peers, member->id, &peer) && peer.connected;
+    const struct membership_member *blocked = is_self ? self : member;
+    return mem_xformat("\"%s\" runs, but \"%s\" cannot connect to it at %s. Open that port in the "
+                       "firewalls between them, or correct --listen or --advertise on \"%s\"",
+                       blocked->name, is_self ? member->name : common->identity.name,
+                       blocked->address, blocked->name);
+}
+
 /* ---- the table ---- */
+
+/* Returns true if the peer does not count as missing, but only one side can connect. */
+static bool is_one_way(const struct common *common, raft_id id)
+{
+    struct peer_status peer;
+    return peers_find(common->peers, id, &peer) && peer.connected != peer.heard && !peer.mismatch &&
+           common->phase_ns - peer.last_contact_ns <= STATUS_MISSING_NS;
+}
 
 /* Returns the mismatch to report for a peer; NULL: none. Rollback detection reports its own. */
 static const struct peer_mismatch *find_lasting(const struct common *common, raft_id id)
@@ -119,21 +142,26 @@ const char *mismatches_get(const struct mismatches *mismatches, raft_id id)
     return i < RAFT_MEMBERS_MAX ? mismatches->shown[i].text : NULL;
 }
 
-static void show(struct mismatches *mismatches, raft_id id, const struct peer_mismatch *found,
-                 int64_t now)
+static void show(struct mismatches *mismatches, const struct membership_member *member, int64_t now)
 {
-    size_t i = index_of(mismatches, id);
+    const struct common *common = mismatches->common;
+    const struct peer_mismatch *found = find_lasting(common, member->id);
+    if (member->generation == MEMBER_RESERVED || (!found && !is_one_way(common, member->id)))
+        return;
+    size_t i = index_of(mismatches, member->id);
     if (i == RAFT_MEMBERS_MAX)
         i = index_of(mismatches, RAFT_NOBODY);
     CHECK(i < RAFT_MEMBERS_MAX); /* every entry belongs to a peer */
     struct mismatch *shown = &mismatches->shown[i];
-    char *text = describe(mismatches->common, id, found);
+    shown->id = member->id;
+    if (!found && ++shown->one_way_periods < ONE_WAY_PERIODS)
+        return;
+    char *text = found ? describe(common, member->id, found) : describe_one_way(common, member);
     if (!shown->text || (strcmp(shown->text, text) != 0 && now - shown->logged_ns > LOG_AGAIN_NS)) {
-        common_say(mismatches->common, LOG_LEVEL_WARNING, "%s", text);
+        common_say(common, LOG_LEVEL_WARNING, "%s", text);
         shown->logged_ns = now;
     }
     free(shown->text);
-    shown->id = id;
     shown->text = text;
 }
 
@@ -150,17 +178,14 @@ static bool end(void *part)
     mismatches->next_ns = now + PERIOD_NS;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         struct mismatch *shown = &mismatches->shown[i];
-        if (shown->id == RAFT_NOBODY || find_lasting(common, shown->id))
+        if (shown->id == RAFT_NOBODY || find_lasting(common, shown->id) ||
+            is_one_way(common, shown->id))
             continue;
         free(shown->text);
         *shown = (struct mismatch){0};
     }
-    for (size_t i = 0; i < common->membership.count; i++) {
-        const struct membership_member *member = &common->membership.members[i];
-        const struct peer_mismatch *found = find_lasting(common, member->id);
-        if (found && member->generation != MEMBER_RESERVED)
-            show(mismatches, member->id, found, now);
-    }
+    for (size_t i = 0; i < common->membership.count; i++)
+        show(mismatches, &common->membership.members[i], now);
     return false;
 }
 

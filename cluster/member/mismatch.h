@@ -1,6 +1,6 @@
-/* Tells the operator that a peer refuses this member, or that another process answers at a peer's
- * address, and which command helps. The log has one message for each such problem, and status shows
- * it as long as it lasts.
+/* Tells the operator that a peer refuses this member, that another process answers at a peer's
+ * address, or that only one of the two can connect, as behind a firewall; and what helps. The log
+ * has one message for each such problem, and status shows it as long as it lasts.
  *
  * A mismatch is reported only after it has lasted for a while. Short ones are normal, for example
  * until all members have applied a join.
@@ -19,7 +19,8 @@ struct mismatches {
     int64_t next_ns;
     struct mismatch {
         raft_id id; /* RAFT_NOBODY: unused */
-        char *text;
+        char *text; /* NULL: it has not lasted long enough */
+        uint64_t one_way_periods;
         int64_t logged_ns;
     } shown[RAFT_MEMBERS_MAX];
 };
