@@ -347,5 +347,16 @@ enum err_code ask_judge(const struct asks *asks, const struct ask_frame *from,
     }
     if (code != ERR_OK || !ret->change.count)
         return code;
-    return membership_check(&common->membership, &ret->change, &ret->members, err);
+    code = membership_check(&common->membership, &ret->change, &ret->members, err);
+    /* A running member with the name of a joining host is another host, not one to replace. */
+    const struct membership_member *other = same_name(&common->membership, &ask->member);
+    if (code == ERR_EXISTS && ask->kind == NODE_ASK_ADD && other &&
+        ask->member.generation > MEMBER_RESERVED &&
+        raft_id_set_contains(&view.reachable, other->id))
+        err_set(err, code,
+                "the name \"%s\" is in use by member %016" PRIx64 ", which runs: choose another "
+                "name with --name (and in the invitation, if that has one); or stop that member, "
+                "and join with the invitation of \"concordfs member invite --replace %s\"",
+                other->name, other->id, other->name);
+    return code;
 }

@@ -124,8 +124,9 @@ static enum err_code check_taken(const struct membership *membership, const stru
             return err_set(err, ERR_EXISTS,
                            "the name \"%s\" is in use by member %016" PRIx64
                            ": to remove that one, join with the invitation of \"concordfs member "
-                           "invite --replace %s\"; or choose another name",
-                           record->name, other->id, record->name);
+                           "invite --replace %s\"; or choose another name%s",
+                           record->name, other->id, record->name,
+                           record->generation > MEMBER_RESERVED ? " with --name" : "");
         if (record->address[0] && other != swapped && strcmp(other->address, record->address) == 0)
             return err_set(err, ERR_EXISTS,
                            "the address \"%s\" is in use by member \"%s\" (%016" PRIx64
