@@ -36,7 +36,8 @@ static enum err_code refuse(const char *folder, long holder, struct err *err)
     if (holder > 0)
         snprintf(name, sizeof name, "%ld", holder);
     return err_set(err, ERR_BUSY,
-                   "\"%s\" is in use by process %s: stop it, or choose another folder with --data",
+                   "\"%s\" is in use by process %s: stop it, or name another folder with --data, "
+                   "now and at every start",
                    folder, name);
 }
 

@@ -120,18 +120,36 @@ static const struct configured_member *find_other_owner(const struct configured 
     return owner;
 }
 
-static enum err_code check_mountpoint(const char *mountpoint, const char *data, bool is_client,
-                                      struct err *err)
+enum err_code founding_check_mountpoint(const char *mountpoint, const char *data,
+                                        enum founding_role role, struct err *err)
 {
     struct configured configured;
     configured_read(&configured);
     const struct configured_member *owner = find_other_owner(&configured, mountpoint, data);
-    enum err_code code = ERR_OK;
-    /* A line of fstab with join= and no data= is listed with a member's default folder until its
-     * first start shows that it is a client's. So it may be the line of this client. */
-    bool may_be_own =
-        is_client && owner && owner->has_peers && strcmp(owner->data, DATADIR_OF_ROOT) == 0;
-    if (owner && !may_be_own) {
+    enum err_code code;
+    bool is_joining = owner && role != FOUNDING_ALONE && !datadir_is_of_client(data);
+    /* Starting such an owner would found an empty cluster. */
+    bool is_unused = is_joining && !owner->has_peers && !owner->is_sync &&
+                     !datadir_may_have_identity(owner->data) && !datadir_is_of_client(owner->data);
+    /* A line of fstab without data= is listed with a member's default folder until its mount point
+     * has a client. So it is the line of this client, unless such a member exists. */
+    bool may_be_own = role == FOUNDING_CLIENT && owner && strcmp(owner->data, DATADIR_OF_ROOT) == 0;
+    bool follows = may_be_own && is_joining && owner->options &&
+                   !hasmntopt(&(struct mntent){.mnt_opts = owner->options}, "data");
+    if (!owner || (may_be_own && owner->has_peers) || (follows && is_unused)) {
+        code = ERR_OK;
+    } else if (follows) {
+        code =
+            err_set(err, ERR_INVALID,
+                    "the line for \"%s\" in %s starts the member in \"%s\": to make it start this "
+                    "client, comment it out while you join; or choose another mount point",
+                    mountpoint, owner->source, owner->data);
+    } else if (is_unused) {
+        code = err_set(err, ERR_INVALID,
+                       "%s gives \"%s\" the data folder \"%s\", which has no data yet: repeat this "
+                       "command with that folder as --data, or choose another mount point",
+                       owner->source, mountpoint, owner->data);
+    } else {
         char *command = configured_start_command(owner);
         code = err_set(err, ERR_INVALID,
                        "\"%s\" belongs to the member in %s, whose data folder is \"%s\": start it "
@@ -141,17 +159,6 @@ static enum err_code check_mountpoint(const char *mountpoint, const char *data, 
     }
     configured_release(&configured);
     return code;
-}
-
-enum err_code founding_check_mountpoint(const char *mountpoint, const char *data, struct err *err)
-{
-    return check_mountpoint(mountpoint, data, false, err);
-}
-
-enum err_code founding_check_client_mountpoint(const char *mountpoint, const char *data,
-                                               struct err *err)
-{
-    return check_mountpoint(mountpoint, data, true, err);
 }
 
 static enum err_code check_configured_alone(const char *data, struct err *err)
@@ -275,7 +282,8 @@ enum err_code founding_check(const struct datadir *folder, const struct founding
             folder->path);
     enum err_code code =
         founding->names_members ? ERR_OK : check_configured_alone(folder->path, err);
+    enum founding_role role = founding->names_members ? FOUNDING_WITH_PEERS : FOUNDING_ALONE;
     if (code == ERR_OK && founding->mountpoint)
-        code = founding_check_mountpoint(founding->mountpoint, folder->path, err);
+        code = founding_check_mountpoint(founding->mountpoint, folder->path, role, err);
     return code;
 }

@@ -22,12 +22,12 @@
 enum err_code founding_check_place(const char *path, struct err *err) MUST_USE;
 /* Checks only that a new data folder is on a mounted disk, and not in a concordfs mount. */
 enum err_code founding_check_disk(const char *path, struct err *err) MUST_USE;
+
+/* What a start asks for. WITH_PEERS: it has --join or --cluster. */
+enum founding_role { FOUNDING_ALONE, FOUNDING_WITH_PEERS, FOUNDING_CLIENT };
 /* Refuses a mount point that is configured with a data folder other than data. Errors: INVALID. */
 enum err_code founding_check_mountpoint(const char *mountpoint, const char *data,
-                                        struct err *err) MUST_USE;
-/* Does the same for a client mount. */
-enum err_code founding_check_client_mountpoint(const char *mountpoint, const char *data,
-                                               struct err *err) MUST_USE;
+                                        enum founding_role role, struct err *err) MUST_USE;
 
 /* What the start that would found a cluster was told. */
 struct founding {

@@ -90,7 +90,7 @@ static enum err_code choose_folder(const struct mount_arguments *arguments, stru
                        "--check and --probe are for client mounts: give the invitation of a host "
                        "with --join, or --endpoints");
     if (!code && plan->is_client && !named && !arguments->is_helper)
-        code = founding_check_client_mountpoint(plan->mountpoint, plan->data_path, err);
+        code = founding_check_mountpoint(plan->mountpoint, plan->data_path, FOUNDING_CLIENT, err);
     return code;
 }
 

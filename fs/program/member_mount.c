@@ -225,8 +225,10 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
     /* An ordinary user's default data folder is not the one that a line of fstab has for root. */
     const char *claimed = arguments->is_helper && geteuid() != 0 ? NULL : mountpoint;
     bool is_first = !mount_is_successor(&self.mount);
+    bool has_peers = arguments->start.join || arguments->start.cluster;
     if (is_first && claimed && !arguments->options.data_path)
-        code = founding_check_mountpoint(mountpoint, data_path, &err);
+        code = founding_check_mountpoint(mountpoint, data_path,
+                                         has_peers ? FOUNDING_WITH_PEERS : FOUNDING_ALONE, &err);
     if (!is_first)
         keep_unstored_options(&arguments->start, arguments->handover, &paths);
     else if (code == ERR_OK)

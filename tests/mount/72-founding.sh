@@ -137,7 +137,10 @@ founds "$work/by-fstab"
 : >/etc/fstab
 printf '%s\n' "MOUNTPOINT=$work/mnt-link" "OPTIONS=--data $work/by-unit" >/etc/concordfs/a.conf
 is_refused "/etc/concordfs/a.conf.*$work/by-unit.*systemctl start concordfs-mount@a" "$work/stray"
+fails_with "a.conf.*$work/by-unit.*that folder as --data" "$program" mount --join 127.0.0.1:2 "$mnt"
+is_refused "a.conf.*that folder as --data" "$work/stray" --name a --cluster a=127.0.0.1:1,b=127.0.0.1:2
 founds "$work/by-unit"
+fails_with "systemctl start concordfs-mount@a" "$program" mount --join 127.0.0.1:2 "$mnt"
 
 # A command without --data does not choose a mount beside the configured member.
 ends 0 "$program" mount --data "$work/by-unit" "$mnt"
