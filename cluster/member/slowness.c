@@ -256,7 +256,7 @@ static void hand_over(struct slowness *slowness, int64_t now)
         logwriter_flush_age_ns(slowness->writer, now) < FLUSH_HUNG_NS ||
         committed <= raftlog_last(&common->raftlog) || MUTANT(SLOW_LEADER_STAYS))
         return;
-    struct peer_status best;
+    struct peer_status best = {0};
     if (!find_successor(slowness, &best) ||
         (best.link.round_trip_ns >= FAR_SUCCESSOR_NS &&
          logwriter_flush_age_ns(slowness->writer, now) < FLUSH_MAX_NS))

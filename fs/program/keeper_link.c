@@ -28,7 +28,7 @@ enum err_code keeper_link_prepare(struct mount *mount, uint64_t token, struct er
 {
     struct restart_facts *facts = restart_facts(mount->fs);
     const struct kernel_connection *connection = kernel_connection(mount->kernel);
-    int *fds = mount->handover->fds, table;
+    int *fds = mount->handover->fds, table = -1;
     facts->token = token;
     facts->connection.device = connection->device;
     buf_assign(&facts->connection.init, buf_bytes(&connection->init));

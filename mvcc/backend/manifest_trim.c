@@ -147,9 +147,7 @@ static void find_next_fdatasync(void)
     memcpy((void *)&next_fdatasync, (const void *)&symbol, sizeof next_fdatasync);
 }
 
-/* Weak, so that a test can simulate the disk. */
-/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
-__attribute__((weak)) int fdatasync(int fd)
+static int own_fdatasync(int fd)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, find_next_fdatasync);
@@ -160,3 +158,7 @@ __attribute__((weak)) int fdatasync(int fd)
         errno = error;
     return error ? -1 : 0;
 }
+
+/* Weak, so that a test can simulate the disk. By the two names, tests/portable/overrides sees which
+ * definition the linker has chosen. */
+__typeof__(fdatasync) fdatasync __attribute__((weak, alias("own_fdatasync")));

@@ -96,8 +96,7 @@ static bool copy_tail(char *table, size_t size, int fd)
 
 /* Takes the place of the C library's function, because LevelDB's C interface has no other way to
  * learn that a table is opened. */
-/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
-void *mmap(void *address, size_t size, int protection, int flags, int fd, off_t offset)
+static void *own_mmap(void *address, size_t size, int protection, int flags, int fd, off_t offset)
 {
     void *mapped = map(address, size, protection, flags, fd, offset);
     /* Only a mapping of the kind that LevelDB makes of a table gets the copy. If the copy cannot be
@@ -110,9 +109,12 @@ void *mmap(void *address, size_t size, int protection, int flags, int fd, off_t 
     return MAP_FAILED;
 }
 
+/* By the two names, tests/portable/overrides sees which definition the linker has chosen. */
+__typeof__(mmap) mmap __attribute__((alias("own_mmap")));
+
 #if defined(__GLIBC__) && !defined(_FILE_OFFSET_BITS)
 /* The name that a LevelDB calls which was built for large files. */
-__typeof__(mmap64) mmap64 __attribute__((alias("mmap")));
+__typeof__(mmap64) mmap64 __attribute__((alias("own_mmap")));
 #endif
 
 #endif

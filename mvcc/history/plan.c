@@ -30,7 +30,7 @@ static enum err_code count_edits(const struct history_source *source, struct byt
                                  size_t *ret)
 {
     struct cursor cursor = cursor_of(edits);
-    struct history_edit edit, previous;
+    struct history_edit edit, previous = {0};
     for (*ret = 0; history_edit_next(&cursor, &edit); previous = edit)
         if ((*ret)++ && history_edit_compare(&previous, &edit) >= 0)
             return err_set(source->err, ERR_INVALID, "the edits are not in order");

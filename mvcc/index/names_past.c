@@ -368,7 +368,7 @@ static enum err_code answer_row(struct listing *listing, const struct name_row *
 /* Goes on to the next name in the order of keys: listing->next. has_next is false behind the last one. */
 static enum err_code walk_to_next(struct listing *listing)
 {
-    struct bytes key;
+    struct bytes key = BYTES_EMPTY;
     enum err_code code = ERR_OK;
     while (!code && !listing->has_next && first_key(listing, &key)) {
         struct name_row row = {0};

@@ -37,7 +37,7 @@ for architecture in amd64 arm64; do
     # A definition that is not weak takes the place of the program's.
     echo 'int fdatasync(int fd) { return fd < 0; }' >other.c && $(setting CC) -c other.c
     ends 0 relink LIBS=other.o
-    fails_with 'the size of fdatasync' env BUILDDIR=. CONCORDFS=./concordfs-static "$SRCDIR/tests/portable/overrides"
+    fails_with 'the address of fdatasync' env BUILDDIR=. CONCORDFS=./concordfs-static "$SRCDIR/tests/portable/overrides"
     fails_with 'other.o is not known' ../source/contrib/static/list-packages
 
     mkdir -p old/leveldb
