@@ -108,9 +108,11 @@ AC_SUBST([HARDEN_LDFLAGS])
 # musl takes the stack size of threads from the program; its default is 128 KiB.
 LDFLAGS="-Wl,-z,stack-size=8388608 $LDFLAGS"
 
-# gold links the several hundred test programs in less than half the time.
+# gold links the several hundred test programs in less than half the time. With link-time
+# optimization, it misses the parts of libgcc that only the optimized code refers to.
 TEST_LDFLAGS=
-AS_IF([test -z "$SAN_CFLAGS"],
+AS_CASE(["$CC $CFLAGS $LDFLAGS"], [*-flto*], [has_lto=yes], [has_lto=no])
+AS_IF([test -z "$SAN_CFLAGS" && test $has_lto = no],
       [saved_LDFLAGS=$LDFLAGS
        LDFLAGS="-fuse-ld=gold $LDFLAGS"
        AC_LINK_IFELSE([AC_LANG_PROGRAM([])], [TEST_LDFLAGS=-fuse-ld=gold])
