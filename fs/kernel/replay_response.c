@@ -230,22 +230,25 @@ static void answer_node(struct fs_op *op, struct node *node)
 
 /* Returns true if node may be reached by the temporary name in .fs. The kernel moves a directory to
  * such an alias, so it, or one above it, must have been removed. A file without a name reports only
- * its end. */
-static bool may_have_alias(const struct node *node, enum replay_verb verb)
+ * its end. The loss of a hard link is that end if the other names have gone since. */
+static bool may_have_alias(const struct node *node, enum replay_verb verb,
+                           const struct replay_change *expected)
 {
+    bool may_be_end = expected->origin == REPLAY_OTHER_NODE && expected->changes == KV_CHANGED_META;
     if (!S_ISDIR(node->told.attr.st_mode))
-        return verb == REPLAY_END || !node_is_nameless(node);
+        return verb == REPLAY_END || may_be_end || !node_is_nameless(node);
     while (node && !node->removed)
         node = node->parent;
     return node != NULL;
 }
 
-static bool take_alias(struct replay *replay, struct fs_op *op, enum replay_verb verb)
+static bool take_alias(struct replay *replay, struct fs_op *op, enum replay_verb verb,
+                       const struct replay_change *expected)
 {
     if (op->request.kind != KERNEL_LOOKUP || op->node->kind != NODE_CONTROL_DIRECTORY)
         return false;
     struct node *node = replay->alias ? node_by_id(&op->task.fs->nodes, replay->alias) : NULL;
-    if (node && node->told.known && may_have_alias(node, verb))
+    if (node && node->told.known && may_have_alias(node, verb, expected))
         answer_node(op, node);
     else
         op_answer_errno(op, ENOENT);
@@ -274,7 +277,7 @@ static bool take_at_node(struct fs_op *op, const struct replay_change *expected)
         return take_current_lookup(op, expected);
     if (!S_ISREG(attr.st_mode))
         return false;
-    if (expected->has_ended)
+    if (expected->has_ended || node_is_nameless(op->node))
         attr.st_nlink = 0;
     if (kind == KERNEL_OPEN)
         (void)op_answer_open(op, &open);
@@ -290,7 +293,7 @@ static bool take(struct replay *replay, struct fs_op *op, enum replay_verb verb,
 {
     if (op->request.kind == KERNEL_SETATTR)
         replay->reached = op->node->id;
-    if (take_alias(replay, op, verb) ||
+    if (take_alias(replay, op, verb, expected) ||
         (expected->origin != REPLAY_REMOTE && take_at_node(op, expected)))
         return true;
     if (take_walk(op, expected) || take_by_cached_name(replay, op))

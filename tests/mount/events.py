@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 # A *replay* is how the daemon causes an event for a change that the kernel has not seen
@@ -336,6 +336,21 @@ def watch_on_replaced_link() -> None:
     first.take_until("attrib")
 
 
+def replaced_link_loses_last_name() -> None:
+    """The mount finds out that the file is gone before it has reported the loss of a link."""
+    folder = Watch(".")
+    elsewhere("ln conf old; mkdir linked")
+    folder.take_until("create linked")
+    watch, fd = Watch("conf"), os.open("conf", os.O_PATH)
+    with backlog():
+        elsewhere("echo new >new; mv new conf; rm old")
+        with suppress(OSError):
+            os.fstat(fd)
+    watch.take_until("attrib")
+    os.close(fd)
+    watch.take_until("delete_self")
+
+
 REPLACEMENT = ["moved_from .concordfs-new", "moved_to conf", "create conf"]
 
 
@@ -391,8 +406,8 @@ SITUATIONS = {
                mount_below_new_folder, mount_below_renamed_folder, mount_below_replaced_folder,
                removed_folder_reports_its_files, unexposed_tree_costs_nothing,
                replayed_folder_can_be_watched, watch_beside_reader,
-               watch_on_replaced_link, replacement_is_no_deletion, unknown_link_is_replaced,
-               end_beside_reader, watch_follows_into_unknown_folder],
+               watch_on_replaced_link, replaced_link_loses_last_name, replacement_is_no_deletion,
+               unknown_link_is_replaced, end_beside_reader, watch_follows_into_unknown_folder],
 }
 
 
