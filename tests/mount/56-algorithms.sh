@@ -9,8 +9,9 @@ need_command openssl
 # Three configurations of OpenSSL: some.cnf loads withhold.c, which offers all algorithms but $WITHHOLD; none.cnf offers
 # none; and strong.cnf sets a security level for which Ed25519 is too weak.
 module=$(compiled withhold.so)
-printf '%s\n' 'openssl_conf = init' '[init]' 'providers = providers' '[providers]' 'withhold = withhold' '[withhold]' \
-    "module = $module" 'activate = 1' >"$work/some.cnf"
+# OpenSSL 4 cannot start its default generator, CTR-DRBG, through that module.
+printf '%s\n' 'openssl_conf = init' '[init]' 'providers = providers' 'random = random' '[providers]' 'withhold = withhold' \
+    '[withhold]' "module = $module" 'activate = 1' '[random]' 'random = HASH-DRBG' 'digest = SHA256' >"$work/some.cnf"
 printf '%s\n' 'openssl_conf = init' '[init]' 'alg_section = all' '[all]' 'default_properties = provider=none' >"$work/none.cnf"
 printf '%s\n' 'openssl_conf = init' '[init]' 'ssl_conf = ssl' '[ssl]' 'system_default = tls' '[tls]' \
     'CipherString = DEFAULT:@SECLEVEL=5' >"$work/strong.cnf"

@@ -36,8 +36,10 @@ static inline struct certificate certificate_make(const char *name, const char *
     X509_gmtime_adj(X509_getm_notBefore(made.x509), -3600);
     X509_gmtime_adj(X509_getm_notAfter(made.x509), seconds);
     X509_set_pubkey(made.x509, made.key);
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(made.x509), "CN", MBSTRING_ASC,
-                               (const unsigned char *)name, -1, -1, 0);
+    X509_NAME *subject = X509_NAME_new();
+    X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const unsigned char *)name, -1, -1, 0);
+    X509_set_subject_name(made.x509, subject);
+    X509_NAME_free(subject);
     X509_set_issuer_name(made.x509, X509_get_subject_name(by->x509));
     if (hosts)
         certificate_add(made.x509, by->x509, NID_subject_alt_name, hosts);
