@@ -39,7 +39,7 @@ mv "$mnt/watched" "$mnt/moved"
 rm "$mnt/moved"
 : >"$work/events"
 # Not through ctl: kill would end only the subshell of that function.
-ETCDCTL_API=3 "$ETCDCTL" --endpoints "127.0.0.1:$port" watch / --prefix --rev "$from" >"$work/events" &
+"$ETCDCTL" --endpoints "127.0.0.1:$port" watch / --prefix --rev "$from" >"$work/events" &
 watcher=$!
 has_four_events() { [ "$(grep -c ^/ "$work/events")" -ge 4 ]; }
 until_true "four events" has_four_events

@@ -126,7 +126,7 @@ if optional openssl; then
     as() { # NAME of a certificate
         name=$1
         shift
-        ETCDCTL_API=3 "$ETCDCTL" --endpoints "https://127.0.0.1:$port" --cacert "$work/ca.pem" --cert "$work/$name.pem" \
+        "$ETCDCTL" --endpoints "https://127.0.0.1:$port" --cacert "$work/ca.pem" --cert "$work/$name.pem" \
             --key "$work/$name.key" "$@"
     }
     is "what the user of a certificate reads" "$(as certified get --print-value-only /app/a)" 1

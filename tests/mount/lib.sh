@@ -132,7 +132,7 @@ kill_with_keeper() { # DATA
 }
 
 : "${ETCDCTL:=etcdctl}"
-ctl() { ETCDCTL_API=3 "$ETCDCTL" --endpoints "127.0.0.1:$port" "$@"; }
+ctl() { "$ETCDCTL" --endpoints "127.0.0.1:$port" "$@"; }
 
 compiled() { printf '%s\n' "$BUILDDIR/tests/mount/$1"; }
 revision() { cat "$mnt/.fs/revision"; }
