@@ -45,9 +45,13 @@ enter)
     ;;
 run)
     cd /src
-    # An earlier run may have been interrupted.
-    dpkg --configure -a >/dev/null
-    [ ! -d build ] || find build -name '*.o' -empty -delete
+    # An interrupted run is killed, so make cannot remove what is half written.
+    if [ -e /unfinished ]; then
+        dpkg --configure -a >/dev/null
+        [ ! -d build ] || find build -type f \( -name '*.a' -o -name '*.o' -empty \) -delete
+    fi
+    : >/unfinished
+    trap '[ $? -gt 128 ] || rm /unfinished' EXIT
     rm -rf /var/lib/concordfs
     # configure takes this variable for --enable-werror.
     enable_werror=yes contrib/run /mnt/cfg
