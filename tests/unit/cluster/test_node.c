@@ -572,8 +572,8 @@ static void observers_hear_before_the_answer(void **state)
     assert_ok(call.code);
     kv_request_release(&call.request);
     buf_append_u8(&watching.lines, 0);
-    assert_string_equal((char *)watching.lines.data, "/x 5 0 2 1\n/x 1 2 3 1\n/y 5 2 4 0\n/x to /z 5 1\n"
-                        "/x 5 2 5 1\n/z 5 2 5 1\n/z 10 2 5 1\n");
+    assert_string_equal((char *)watching.lines.data, "/x 517 0 2 1\n/x 1 2 3 1\n/y 517 2 4 0\n/x to /z 5 1\n"
+                        "/x 261 2 5 1\n/z 517 2 5 1\n/z 10 2 5 1\n");
     buf_release(&watching.lines);
     kv_observe(node_kv(fixture->node), NULL);
 }
