@@ -356,14 +356,6 @@ void mount_arguments_find_lost_owner(struct mount_arguments *arguments)
     mount_options_release(&line);
 }
 
-/* Returns true if line has a word for which mount(8) adds nosuid and nodev. */
-static bool implies_restrictions(const struct mount_options *line)
-{
-    return mount_options_names(line, "user") || mount_options_names(line, "users") ||
-           mount_options_names(line, "group") ||
-           (mount_options_names(line, "owner") && !line->owner);
-}
-
 /* Returns true if the restriction name was written after dev_suid. util-linux 2.38 moves it to the
  * front, so only the line of fstab shows the order. If that line neither has nor implies it, it is
  * taken for an argument of mount(8), and those come last. */
@@ -371,7 +363,9 @@ static bool follows_dev_suid(const struct mount_options *passed, const struct mo
                              const char *name, bool is_last_in_line)
 {
     bool follows_in_line = line->allow_dev_suid && is_last_in_line;
-    bool is_of_line = mount_options_names(line, name) || implies_restrictions(line);
+    bool is_of_line = mount_options_names(line, name) || mount_options_names(line, "user") ||
+                      mount_options_names(line, "users") || mount_options_names(line, "group") ||
+                      (mount_options_names(line, "owner") && !line->owner);
     if (!has_general_flags(passed))
         return follows_in_line;
     return mount_options_names(passed, name) && (follows_in_line || !is_of_line);
@@ -382,12 +376,9 @@ static void restore_restrictions(struct helper *helper, const char *directory)
 {
     struct mount_options *options = &helper->arguments.options, line;
     read_fstab_line(directory, "", &line);
-    /* Implied restrictions count as earlier, although newer versions put them at their word. */
-    if (has_general_flags(options) && implies_restrictions(&line))
-        options->no_suid = options->no_dev = false;
     options->no_suid |= follows_dev_suid(options, &line, "nosuid", line.no_suid);
     options->no_dev |= follows_dev_suid(options, &line, "nodev", line.no_dev);
-    helper->text = mount_options_keep(options, mem_xformat("%s,dev_suid%s%s", helper->text,
+    helper->text = mount_options_keep(options, mem_xformat("%s%s%s", helper->text,
                                                            options->no_suid ? ",nosuid" : "",
                                                            options->no_dev ? ",nodev" : ""));
     mount_options_release(&line);

@@ -154,7 +154,8 @@ shows() { # the options in fstab, the owner and the number of warnings, and a co
 }
 # As util-linux 2.39 and later call the helper.
 dropping() { "$work/sbin/mount.concordfs" -o "rw,data=$work/own,nosuid,nodev,$1" concordfs:/ "$2"; }
-if mount --version | grep -q 'util-linux 2\.\(2[0-9]\|3[0-8]\)'; then old_spelling="12:34 0"; else old_spelling="0:0 1"; fi
+is_old_mount() { mount --version | grep -q 'util-linux 2\.\(2[0-9]\|3[0-8]\)'; }
+if is_old_mount; then old_spelling="12:34 0"; else old_spelling="0:0 1"; fi
 shows "join=$invitation,owner=12:34" "$old_spelling" mount
 shows "join=$invitation,uid=root,owner=12:34" "0:0 1" dropping "join=$invitation"
 shows "join=$invitation,owner" "0:0 0" mount
@@ -191,8 +192,9 @@ has_flags user,nouser "noatime nodev noexec nosuid"
 has_flags user,exec,nouser "noatime nodev nosuid"
 has_flags dev_suid,nosuid,nodev,suid "noatime nodev"
 has_flags dev_suid,suid,nosuid "noatime nosuid"
-has_flags dev_suid,user "noatime noexec"
-has_flags dev_suid,owner,nodev "noatime nodev"
+has_flags user,dev_suid "noatime noexec"
+# Newer versions pass these restrictions as they pass those of "mount -o", which must never be ignored.
+if is_old_mount; then has_flags dev_suid,user "noatime noexec"; else has_flags dev_suid,user "noatime nodev noexec nosuid"; fi
 # mount(8) turns the name into a number, but the line has it.
 has_flags user,uid=root,dev_suid,nosuid "noatime noexec nosuid"
 ends 0 "$work/sbin/mount.concordfs" concordfs:/ "$mnt" -f -o "rw,$cancelling"
