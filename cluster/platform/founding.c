@@ -132,16 +132,16 @@ enum err_code founding_check_mountpoint(const char *mountpoint, const char *data
     bool is_unused = is_joining && !owner->has_peers && !owner->is_sync &&
                      !datadir_may_have_identity(owner->data) && !datadir_is_of_client(owner->data);
     /* A line of fstab without data= is listed with a member's default folder until its mount point
-     * has a client. So it is the line of this client, unless such a member exists. */
+     * has a client of root. So it may be the line of this client, or would become it. */
     bool may_be_own = role == FOUNDING_CLIENT && owner && strcmp(owner->data, DATADIR_OF_ROOT) == 0;
-    bool follows = may_be_own && is_joining && owner->options &&
+    bool follows = may_be_own && is_joining && geteuid() == 0 && owner->options &&
                    !hasmntopt(&(struct mntent){.mnt_opts = owner->options}, "data");
-    if (!owner || (may_be_own && owner->has_peers) || (follows && is_unused)) {
+    if (!owner || (may_be_own && owner->has_peers)) {
         code = ERR_OK;
     } else if (follows) {
         code =
             err_set(err, ERR_INVALID,
-                    "the line for \"%s\" in %s starts the member in \"%s\": to make it start this "
+                    "the line for \"%s\" in %s starts a member in \"%s\": to make it start this "
                     "client, comment it out while you join; or choose another mount point",
                     mountpoint, owner->source, owner->data);
     } else if (is_unused) {
