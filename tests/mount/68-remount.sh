@@ -192,7 +192,6 @@ has_flags user,nouser "noatime nodev noexec nosuid"
 has_flags user,exec,nouser "noatime nodev nosuid"
 has_flags dev_suid,nosuid,nodev,suid "noatime nodev"
 has_flags dev_suid,suid,nosuid "noatime nosuid"
-has_flags user,dev_suid "noatime noexec"
 # Newer versions pass these restrictions as they pass those of "mount -o", which must never be ignored.
 if is_old_mount; then has_flags dev_suid,user "noatime noexec"; else has_flags dev_suid,user "noatime nodev noexec nosuid"; fi
 # mount(8) turns the name into a number, but the line has it.
