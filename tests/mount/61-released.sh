@@ -6,6 +6,9 @@
 [ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0" "$@"
 . "$(dirname "$0")/lib.sh"
 unset CONCORDFS_TEST_SMALL_SEGMENTS
+# The clients' folders have the id of the machine that wrote them, and count as clones on any other.
+# This value stands for a machine without an id, which matches all.
+export CONCORDFS_MACHINE_ID=uninitialized
 need_command xz getfattr openssl
 
 list() { # FOLDER
