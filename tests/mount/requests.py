@@ -59,6 +59,18 @@ def slack(place: str) -> float:
     return by_kernel + (0.8 if place in ("alone", "client", "snapshot") else 2.5)
 
 
+def added_by_cp(place: str) -> int:
+    """Return the requests for each file that this system's cp sends beyond that of coreutils 9.1.
+
+    To copy an ACL, 9.1 reads it and the file's attributes, which the kernel may have cached.
+    9.7 lists the extended attributes twice instead, and the kernel never caches that list.
+    """
+    found = re.search(r"(\d+)\.(\d+)", subprocess.check_output(["cp", "--version"], text=True))
+    if not found or (int(found[1]), int(found[2])) <= (9, 1):
+        return 0
+    return 2 if place == "alone" else 1
+
+
 def run(command: str) -> None:
     subprocess.run(["sh", "-ec", command], check=True, stdout=subprocess.DEVNULL)
 
@@ -121,7 +133,7 @@ def main() -> int:
     counts, failures, previous = [], 0, ""
     deadline = time.monotonic() + PATIENCE_S
     for name, expected in zip(OPERATIONS, COUNTS[place]):
-        limit = expected + slack(place)
+        limit = expected + slack(place) + (added_by_cp(place) if name == "cp -a out" else 0)
         if (count := measure_until(limit, name, previous, mount, deadline)) > limit:
             print(f"wrong: {place}: {name} sends {count:.1f} requests a file, above {limit}")
             failures += 1
