@@ -22,7 +22,7 @@ enter)
     mount -t tmpfs -o mode=755 run run
     # Packages and tests must not change the host's devices.
     mount -t tmpfs -o mode=755 dev dev
-    cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /dev/fuse /dev/loop-control dev
+    (cd /dev && cp -a --parents null zero full random urandom tty fuse loop-control net/tun "$root/dev")
     chmod 666 dev/fuse
     # The kernel creates loop devices on demand, but their files only in the host's /dev.
     for number in $(seq 0 255); do mknod -m 600 "dev/loop$number" b 7 "$number"; done
