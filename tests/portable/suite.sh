@@ -36,7 +36,7 @@ enter)
     # After chroot, the tests could not create user namespaces, or change the propagation of "/".
     mkdir run/host
     pivot_root . run/host
-    export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin
+    export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
     hash -r
     umount -l /run/host
     # The tests send signals that nohup and background jobs ignore.
