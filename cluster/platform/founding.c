@@ -139,11 +139,10 @@ enum err_code founding_check_mountpoint(const char *mountpoint, const char *data
     if (!owner || (may_be_own && owner->has_peers)) {
         code = ERR_OK;
     } else if (follows) {
-        code =
-            err_set(err, ERR_INVALID,
-                    "the line for \"%s\" in %s starts a member in \"%s\": to make it start this "
-                    "client, comment it out while you join; or choose another mount point",
-                    mountpoint, owner->source, owner->data);
+        code = err_set(err, ERR_INVALID,
+                       "the line for \"%s\" in %s starts a member in \"%s\": to make it start this "
+                       "client, comment it out while you join; or choose another mount point",
+                       mountpoint, owner->source, owner->data);
     } else if (is_unused) {
         code = err_set(err, ERR_INVALID,
                        "%s gives \"%s\" the data folder \"%s\", which has no data yet: repeat this "

@@ -276,7 +276,8 @@ void recreate_on_committed(const struct image *image)
 {
     const struct recreation *self = image->save.recreation;
     const struct kv_changed changed = {.key = self->key,
-                                       .changes = KV_CHANGED_NAME | KV_CHANGED_VALUE | KV_CHANGED_CREATED,
+                                       .changes =
+                                           KV_CHANGED_NAME | KV_CHANGED_VALUE | KV_CHANGED_CREATED,
                                        .top = highest_missing(self).size,
                                        .revision = image->save.task.kv.revision};
     invalidate_changed(image->handles->fs, &changed);

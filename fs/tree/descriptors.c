@@ -14,9 +14,8 @@
 #include "proto/base/mount_table.h"
 
 #define NAME_SIZE 40
-#define LISTING_SIZE                                                                               \
-    (((size_t)DESCRIPTORS_SCAN_MAX + 3) * 32) /* with ".", ".." and one too many                   \
-                                               */
+/* with ".", ".." and one too many */
+#define LISTING_SIZE (((size_t)DESCRIPTORS_SCAN_MAX + 3) * 32)
 #define LISTED_MAX (LISTING_SIZE / offsetof(struct dirent64, d_name))
 #define MOUNTS_KEPT 8 /* bind mounts and mount namespaces have ids of their own */
 

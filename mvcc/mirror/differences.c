@@ -13,9 +13,8 @@
 #include "proto/base/hash.h"
 
 #define EVENT_BYTES_MAX ((size_t)16 * MIB)
-#define HASHED_SIZE_MAX                                                                            \
-    ((uint64_t)16 * MIB) /* a larger value would block the loop for too long                       \
-                          */
+/* A larger value would block the loop for too long. */
+#define HASHED_SIZE_MAX ((uint64_t)16 * MIB)
 
 struct side {
     struct view view;
