@@ -38,14 +38,17 @@ struct remote_options;
 /* The data folder that place means, in memory that the caller frees:
  *   - a folder inside a concordfs mount: what the line "data:" of the mount's .fs/status says
  *   - the mount point of a configured member (cluster/platform/configured.h), unmounted or dead:
- * its data folder
+ *     its data folder
  *   - any other folder: itself
  *   - NULL: the mount that the working directory is in; else datadir_default if a member's socket
- * is there; else the data folder of the only concordfs mount of this host, unless another member is
- * configured; without mounts, that of the only configured member that has data. Errors: INVALID
- * there is no such folder, or several mounts or members so that one must be named, or a mount
- * without a member (its .fs/status has no such line), or that line no longer leads to the mount's
- * member; NO_LEADER no member was found; IO the mount's daemon is gone or frozen, or a read failed.
+ *     is there; else the data folder of the only concordfs mount of this host, unless another
+ *     member is configured; without mounts, that of the only configured member that has data.
+ * Errors:
+ *   INVALID    there is no such folder, or several mounts or members so that one must be named, or
+ *              a mount without a member (its .fs/status has no such line), or that line no longer
+ *              leads to the mount's member
+ *   NO_LEADER  no member was found
+ *   IO         the mount's daemon is gone or frozen, or a read failed
  */
 enum err_code client_find(const char *place, char **ret_folder, struct err *err) MUST_USE;
 /* As client_find, with the timeout that patience_ms takes. */

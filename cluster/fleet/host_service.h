@@ -8,7 +8,7 @@
  *   - Until a peer is admitted, it has the small limits of an unauthenticated client (rpc.h).
  *   - A key has one stream. A host that sends too much is disconnected.
  *   - If a displaced host returns and displaces another stream, two mounts have its key. Its
- * reports have that problem until the other mount has had time to return.
+ *     reports have that problem until the other mount has had time to return.
  *
  * Loop thread only.
  */

@@ -1,23 +1,28 @@
 /* The data folder of a member: who may use it, and whose it is.
  *
- *   DATA/lock       held while a member runs (folder_lock.h)
- *   DATA/identity   text: format, cluster, member, generation, name, each a line, a checksum last
- *   DATA/key        the secret half of the member's key pair (cluster/start/own_key.h)
+ *   DATA/lock         held while a member runs (folder_lock.h)
+ *   DATA/identity     text: format, cluster, member, generation, name, each a line, a checksum last
+ *   DATA/key          the secret half of the member's key pair (cluster/start/own_key.h)
  *   DATA/generations  which folder each other member has (cluster/membership/generations.h)
- *   DATA/options    text: where it listens and is reached, whether it stays a learner
- * (cluster/start/start.h) DATA/joining    text: what a member that is yet to join asks for, until
- * its identity stands DATA/restoring  a restore has begun and not finished
- * (cluster/platform/founding.h) DATA/join-failed  an invitation could not be read (likewise)
- *   DATA/former     text: the cluster that a recovery has replaced
- * (cluster/member/rollback/former.h) DATA/aside-ID/  the data folder of the member that this host
- * was before it joined again DATA/wal/       the log DATA/store/     the store: LevelDB's folder,
- * until a store arrives from another member; that one has a folder store-N, which the file
- * DATA/current names then (mvcc/home/home.h, which also has DATA/arrival, DATA/verdict and
- * DATA/copies/) DATA/discarded/ the store of an unfinished first start, while it is being removed
- *   DATA/conflicts/ content that could not be saved (fs/open/conflict_store.h)
- *   DATA/mount      who serves which mount (noted_mount.h); see also datadir_is_kept
- *   DATA/restarted  its daemon was restarted after a crash (fs/program/mount_note.h)
- *   DATA/sock       the local socket   DATA/log      what the daemon says when in the background
+ *   DATA/options      text: where it listens and is reached, whether it stays a learner
+ *                     (cluster/start/start.h)
+ *   DATA/joining      text: what a member that is yet to join asks for, until its identity stands
+ *   DATA/restoring    a restore has begun and not finished (cluster/platform/founding.h)
+ *   DATA/join-failed  an invitation could not be read (likewise)
+ *   DATA/former       text: the cluster that a recovery has replaced
+ *                     (cluster/member/rollback/former.h)
+ *   DATA/aside-ID/    the data folder of the member that this host was before it joined again
+ *   DATA/wal/         the log
+ *   DATA/store/       the store: LevelDB's folder, until a store arrives from another member; that
+ *                     one has a folder store-N, which the file DATA/current names then
+ *                     (mvcc/home/home.h, which also has DATA/arrival, DATA/verdict and
+ *                     DATA/copies/)
+ *   DATA/discarded/   the store of an unfinished first start, while it is being removed
+ *   DATA/conflicts/   content that could not be saved (fs/open/conflict_store.h)
+ *   DATA/mount        who serves which mount (noted_mount.h); see also datadir_is_kept
+ *   DATA/restarted    its daemon was restarted after a crash (fs/program/mount_note.h)
+ *   DATA/sock         the local socket
+ *   DATA/log          what the daemon says when in the background
  *
  * A folder counts as a member's once its identity stands; before that nothing in it was promised to
  * anyone, so a first start that died halfway is cleared and begun again. A folder that has lost its
@@ -41,23 +46,28 @@
 
 #define DATADIR_FORMAT 1
 #define DATADIR_WAL "wal"
-#define DATADIR_CLIENT_MARK "client-mount"      /* this file makes it a client mount's folder (client_folder.h) */
-#define DATADIR_CLIENT_REFUSAL "this is a client mount, which has a read-only copy: run the command on a member"
-#define DATADIR_BACKUP_MARK "backup-mount"      /* this file makes it the temporary folder of a mounted backup */
-#define DATADIR_BACKUP_REFUSAL "this is a mounted backup, which is read-only: copy files out of it, or run the command on a member"
-#define DATADIR_OF_ROOT "/var/lib/concordfs"    /* the default data folder of root */
+#define DATADIR_CLIENT_MARK                                                                        \
+    "client-mount" /* this file makes it a client mount's folder (client_folder.h) */
+#define DATADIR_CLIENT_REFUSAL                                                                     \
+    "this is a client mount, which has a read-only copy: run the command on a member"
+#define DATADIR_BACKUP_MARK                                                                        \
+    "backup-mount" /* this file makes it the temporary folder of a mounted backup */
+#define DATADIR_BACKUP_REFUSAL                                                                     \
+    "this is a mounted backup, which is read-only: copy files out of it, or run the command on a " \
+    "member"
+#define DATADIR_OF_ROOT "/var/lib/concordfs" /* the default data folder of root */
 
 struct identity {
     uint64_t cluster_id, member_id;
-    uint64_t generation;            /* drawn by chance once per folder */
-    char name[64];                  /* of the member; shown to people */
+    uint64_t generation; /* drawn by chance once per folder */
+    char name[64];       /* of the member; shown to people */
 };
 
 struct datadir {
-    char *path;                     /* absolute; for messages only: it may lead elsewhere by now */
-    struct anchor *anchor;          /* the folder that was locked; its route opens the files */
-    int lock_fd;                    /* -1: not open */
-    struct disk *disk;              /* its files: datadir_open's, or (tests) somebody's own */
+    char *path;            /* absolute; for messages only: it may lead elsewhere by now */
+    struct anchor *anchor; /* the folder that was locked; its route opens the files */
+    int lock_fd;           /* -1: not open */
+    struct disk *disk;     /* its files: datadir_open's, or (tests) somebody's own */
     bool has_identity;
     struct identity identity;
 };
