@@ -9,6 +9,7 @@ libbase_a_SOURCES = \
 	proto/base/base64.c proto/base/base64.h \
 	proto/base/bytes.c proto/base/bytes.h \
 	proto/base/check.c proto/base/check.h \
+	proto/base/crash.c proto/base/crash.h \
 	proto/base/crc32c.c proto/base/crc32c.h \
 	proto/base/entry.h \
 	proto/base/err.c proto/base/err.h \

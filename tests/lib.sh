@@ -53,12 +53,12 @@
 # The daemons' logs: the files "log" and "log.1" anywhere in $work, and $work/*.log.
 #
 #   end_work [STATUS]             replaces remove_work in the EXIT trap of a test with daemons. It
-#                                 exits with 1 if a log has a sanitizer's report or a failed CHECK,
-#                                 and prints the logs if the test has failed. Without the test's exit
-#                                 STATUS, only "finish" and "skip" count as a good end
+#                                 exits with 1 if a log has a sanitizer's report, a failed CHECK or a
+#                                 crash, and prints the logs if the test has failed. Without the
+#                                 test's exit STATUS, only "finish" and "skip" count as a good end
 #   keep_logs FOLDER              copies its logs for end_work, if it is outside $work or will be gone
 #   await_exits FOLDER            waits for its daemons that have been stopped; both of the above do
-#   has_report LOG                tests whether it has a sanitizer's report or a failed CHECK
+#   has_report LOG                tests whether it has a sanitizer's report, a failed CHECK or a crash
 set -u
 export LC_ALL=C
 : "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${CI:=}" "${WAIT_S:=120}"
@@ -140,7 +140,7 @@ pick_port() {
 # --- the daemons' logs ---
 
 # The last is a failed CHECK in early releases, which some tests run.
-lib_reports='Sanitizer|runtime error|assertion failed: |this must hold and does not: '
+lib_reports='Sanitizer|runtime error| crashed with SIG|assertion failed: |this must hold and does not: '
 has_report() { grep -aqsE "$lib_reports" "$1"; }
 
 # Even a stat of a FUSE mount may hang, and find(1) makes one before it prunes. So this compares the

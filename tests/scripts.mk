@@ -96,6 +96,7 @@ LONG_TESTS = \
 	tests/mount/77-whole-files.sh \
 	tests/mount/85-remount.sh \
 	tests/mount/97-keeper.sh \
+	tests/mount/97-crash-report.sh \
 	tests/mount/94-requests.sh \
 	tests/portable/static \
 	tests/script/harmless-refusals \

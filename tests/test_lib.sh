@@ -84,9 +84,10 @@ check_logs() {
     expect 3 "$logs" "set -e; $start; exit 3"
     expect 0 '0 checks, 0 failed' "$start; trap end_work EXIT"
     expect 3 "$logs" "$start; trap end_work EXIT; exit 3"
-    # The text of a failed CHECK comes from its source, so that the two cannot drift apart.
+    # The texts of a failed CHECK and of a crash come from their sources, so that they cannot drift apart.
     check=$(grep -o '%s:%d: [^"]*' "$(dirname "$0")/../proto/base/check.c")
-    for report in "$check" 'ERROR: LeakSanitizer' 'a.c:1:2: runtime error: b'; do
+    crash=$(grep -o ' crashed with[^"]*' "$(dirname "$0")/../proto/base/crash.c")
+    for report in "$check" "$crash" 'ERROR: LeakSanitizer' 'a.c:1:2: runtime error: b'; do
         expect 1 "*0 failed?wrong: * in a/log.1?$report?--- the daemon said:*" "$start; echo '$report' >a/log.1"
     done
     expect 1 '*wrong: * in kept-*' "$start; echo Sanitizer >a/log; keep_logs a; rm -r a"

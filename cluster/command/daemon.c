@@ -23,6 +23,7 @@
 #include "cluster/serve/join_source.h"
 #include "cluster/start/own_key.h"
 #include "mvcc/backend/table_fault.h"
+#include "proto/base/crash.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
@@ -174,10 +175,20 @@ void daemon_fill_standard_streams(void)
         close(fd);
 }
 
+static const struct daemon *in_background;
+
+static void log_crash(const char *line)
+{
+    static const struct daemon foreground = {.foreground = true};
+    daemon_say(in_background ? in_background : &foreground, LOG_LEVEL_ERROR, line);
+}
+
 static int run_with_log_file(struct daemon *daemon, int (*run)(void *context), void *context)
 {
     daemon->has_log_file = true;
+    in_background = daemon;
     int status = run(context);
+    in_background = NULL;
     daemon->has_log_file = false;       /* the caller closes the data folder */
     return status;
 }
@@ -189,6 +200,7 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     daemon_fill_standard_streams();
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
+    crash_catch(log_crash);
     table_fault_catch();
     daemon->ready_fd = -1;
     if (daemon->foreground)

@@ -12,6 +12,7 @@
 
 #include "cluster/net/net_internal_uv.h"
 #include "proto/base/check.h"
+#include "proto/base/crash.h"
 #include "proto/base/mem.h"
 
 struct answer {
@@ -160,6 +161,7 @@ static void let_go(struct net_lookup *lookup)
 static void *run(void *context)
 {
     struct net_lookup *lookup = context;
+    crash_prepare_thread();
     lookup->error = net_lookup_now(lookup->host, lookup->places, &lookup->count);
     let_go(lookup);
     return NULL;

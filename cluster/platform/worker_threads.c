@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "proto/base/crash.h"
 #include "proto/base/mem.h"
 
 #define LANE_THREADS_MAX 2
@@ -40,6 +41,7 @@ static void completed_push(struct worker_threads *threads, struct worker_job *jo
 static void *lane_main(void *argument)
 {
     struct lane *lane = argument;
+    crash_prepare_thread();
     if (lane == &lane->owner->lanes[WORKER_BULK])
         (void)!nice(BULK_NICE);         /* on Linux this thread alone */
     pthread_mutex_lock(&lane->mutex);

@@ -8,6 +8,7 @@
 
 #include "fs/kernel/notify.h"
 #include "proto/base/check.h"
+#include "proto/base/crash.h"
 #include "proto/base/mem.h"
 
 #define MERGE_DISTANCE 8   /* a file that is saved again and again costs one item */
@@ -345,6 +346,7 @@ static void drain(struct notifier *notifier)
 static void *notifier_main(void *argument)
 {
     struct notifier *notifier = argument;
+    crash_prepare_thread();
     if (notifier->kernel->ops->separate_thread)
         notifier->kernel->ops->separate_thread(notifier->kernel);
     if (notifier->replay)

@@ -15,6 +15,7 @@
 #include "fs/kernel/beneath.h"
 #include "fs/tree/cache.h"
 #include "proto/base/check.h"
+#include "proto/base/crash.h"
 #include "proto/base/libc.h"
 #include "proto/base/mem.h"
 
@@ -118,6 +119,7 @@ static void *run_job(void *argument)
     struct job *job = argument;
     struct fs *fs = job->pager->fs;
     pthread_t visitor;
+    crash_prepare_thread();
     if (pthread_create(&visitor, NULL, visit_all, job) == 0)
         pthread_join(visitor, NULL);
     atomic_store(&job->caller, 0);

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "proto/base/bytes.h"
+#include "proto/base/crash.h"
 
 #define LINE_SIZE (PATH_MAX + 128)
 #define TABLE_SUFFIX ".ldb"
@@ -179,20 +180,17 @@ static bool replace(char *page, const char *path)
 }
 
 /* If the fault is in a mapped table, the page is replaced, and the read is repeated when this
- * returns. Any other fault ends the process as if there were no handler. */
+ * returns. Any other fault is a crash. */
 static void on_fault(int number, siginfo_t *info, void *context)
 {
     char line[LINE_SIZE] = "", *page = (char *)info->si_addr - (uintptr_t)info->si_addr % page_size;
     int saved = errno;
-    (void)context;
     bool goes_on = info->si_code == BUS_ADRERR && find_mapping((uintptr_t)page, line);
     const char *name = strpbrk(line, "/[");
     if (goes_on && name) /* without one, another thread has just replaced the page */
         goes_on = *name == '/' && strstr(strrchr(name, '/'), TABLE_SUFFIX) && replace(page, name);
-    if (!goes_on) {
-        (void)signal(number, SIG_DFL);
-        (void)raise(number);
-    }
+    if (!goes_on)
+        crash_handle(number, info, context);
     errno = saved;
 }
 

@@ -55,7 +55,7 @@ class Fleet:
     def check_logs(self) -> None:
         for host in HOSTS:
             log = (self.data / host / "log").read_text(errors="replace")
-            if found := re.search(".*(Sanitizer|runtime error|assertion failed: ).*", log):
+            if found := re.search(".*(Sanitizer|runtime error| crashed with SIG|assertion failed: ).*", log):
                 raise Violation(f"the daemon of {host} reported: {found[0]}")
 
     def keep_evidence(self) -> None:
