@@ -6,10 +6,11 @@ install_packages jq busybox
 cd "$work" || exit 1
 name=concordfs-$VERSION
 is "the files" "$(cd "$release" && echo *)" "SHA256SUMS $name-libraries.txt $name-library-sources.tar \
-$name-linux-aarch64.tar.gz $name-linux-x86_64.tar.gz $name-linux.oci.tar $name.tar.xz \
+$name-linux-aarch64.debug.xz $name-linux-aarch64.tar.gz $name-linux-x86_64.debug.xz $name-linux-x86_64.tar.gz \
+$name-linux.oci.tar $name.tar.xz \
 concordfs-static-$VERSION-1.aarch64.rpm concordfs-static-$VERSION-1.x86_64.rpm \
 concordfs-static_${VERSION}_amd64.deb concordfs-static_${VERSION}_arm64.deb"
-is "the good checksums" "$(cd "$release" && sha256sum --check SHA256SUMS | grep -c ': OK$')" 10
+is "the good checksums" "$(cd "$release" && sha256sum --check SHA256SUMS | grep -c ': OK$')" 12
 for library in glibc 'gcc-[0-9]*' fuse3 openssl leveldb snappy libuv1 nghttp2 jansson protobuf-c libxcrypt zlib busybox; do
     is "the versions of $library" "$(sed '/^Built with/q' "$release/$name-libraries.txt" | grep -c "^    $library [0-9]")" 2
 done
@@ -31,6 +32,9 @@ check_processor() { # ARCHITECTURE MACHINE ELF_NAME
 
     holds "the processor" "$(readelf -h "$original")" "$3"
     is "shared libraries" "$(readelf -d "$original" | grep NEEDED)" ""
+    xz -dc "$release/$name-linux-$2.debug.xz" >"$1/symbols"
+    holds "the debug symbols" "$(readelf -n "$1/symbols" 2>/dev/null)" "Build ID: $(readelf -n "$original" | sed -n 's/.*Build ID: //p')"
+    is "this host's paths in them" "$(grep -acF "$BUILDDIR" "$1/symbols")" 0
     for copy in deb/usr rpm/usr image; do silent "the program in $copy" cmp "$original" "$1/$copy/bin/concordfs"; done
     is "the image's processor" "$(jq -r .architecture "$(blob "$manifest" .config)")" "$1"
     is "the image's shell" "$("qemu-$2" -L "$1/image" -E "LD_LIBRARY_PATH=$1/image/lib/$2-linux-gnu" "$1/image/bin/sh" -c 'echo ok')" ok
