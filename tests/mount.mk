@@ -53,6 +53,7 @@ check_DATA += $(MOUNT_PRELOADED)
 CLEANFILES += $(MOUNT_PRELOADED)
 EXTRA_DIST += tests/mount/older.c tests/mount/stall.c tests/mount/withhold.c
 
+EXTRA_DIST += tests/released/names tests/mount/released_names.py
 EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/1e8569d.tar.xz \
 	tests/released/37763fe.tar.xz tests/released/f22810d.tar.xz tests/released/07ce177c.tar.xz \
 	tests/released/13e14e7b.tar.xz \

@@ -174,6 +174,7 @@ SHORT_TESTS = \
 	tests/mount/58-etcdctl.sh \
 	tests/mount/59-users.sh \
 	tests/mount/60-mounted-backup.sh \
+	tests/mount/61-names.sh \
 	tests/mount/65-large.sh \
 	tests/mount/67-signals.sh \
 	tests/mount/68-boot.sh \
