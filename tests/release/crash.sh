@@ -26,6 +26,7 @@ ends 0 "$program" umount mnt
 grep -A 2 'crashed with' data/log
 holds "the log" "$(cat data/log)" "version $VERSION crashed with SIGSEGV"
 
+# shellcheck disable=SC2016
 commands=$(sed -n '/^## Report a crash/,/^## Loss/p' "$SRCDIR/contrib/doc/recovery.md" | sed -n '/^```sh/,/^```$/{/^```/!p}')
 ends 0 sh -ec "${commands///var\/lib\/concordfs/data}"
 cat out
