@@ -46,28 +46,23 @@
 
 #define DATADIR_FORMAT 1
 #define DATADIR_WAL "wal"
-#define DATADIR_CLIENT_MARK                                                                        \
-    "client-mount" /* this file makes it a client mount's folder (client_folder.h) */
-#define DATADIR_CLIENT_REFUSAL                                                                     \
-    "this is a client mount, which has a read-only copy: run the command on a member"
-#define DATADIR_BACKUP_MARK                                                                        \
-    "backup-mount" /* this file makes it the temporary folder of a mounted backup */
-#define DATADIR_BACKUP_REFUSAL                                                                     \
-    "this is a mounted backup, which is read-only: copy files out of it, or run the command on a " \
-    "member"
-#define DATADIR_OF_ROOT "/var/lib/concordfs" /* the default data folder of root */
+#define DATADIR_CLIENT_MARK "client-mount"      /* this file makes it a client mount's folder (client_folder.h) */
+#define DATADIR_CLIENT_REFUSAL "this is a client mount, which has a read-only copy: run the command on a member"
+#define DATADIR_BACKUP_MARK "backup-mount"      /* this file makes it the temporary folder of a mounted backup */
+#define DATADIR_BACKUP_REFUSAL "this is a mounted backup, which is read-only: copy files out of it, or run the command on a member"
+#define DATADIR_OF_ROOT "/var/lib/concordfs"    /* the default data folder of root */
 
 struct identity {
     uint64_t cluster_id, member_id;
-    uint64_t generation; /* drawn by chance once per folder */
-    char name[64];       /* of the member; shown to people */
+    uint64_t generation;            /* drawn by chance once per folder */
+    char name[64];                  /* of the member; shown to people */
 };
 
 struct datadir {
-    char *path;            /* absolute; for messages only: it may lead elsewhere by now */
-    struct anchor *anchor; /* the folder that was locked; its route opens the files */
-    int lock_fd;           /* -1: not open */
-    struct disk *disk;     /* its files: datadir_open's, or (tests) somebody's own */
+    char *path;                     /* absolute; for messages only: it may lead elsewhere by now */
+    struct anchor *anchor;          /* the folder that was locked; its route opens the files */
+    int lock_fd;                    /* -1: not open */
+    struct disk *disk;              /* its files: datadir_open's, or (tests) somebody's own */
     bool has_identity;
     struct identity identity;
 };
