@@ -106,7 +106,9 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
         state->source.is_guarded ? shown_owner_warning(self->mount.options) : NULL;
     if (warning)
         daemon_announce(&self->core.daemon, warning);
-    shown_owner_warn_of_loss(&self->mount);
+    warning = shown_owner_loss_warning(self->mount.options, true);
+    if (warning)
+        daemon_announce(&self->core.daemon, warning);
     covered_warn_of_files(&self->mount,
                           "publish or move those that are still needed. If a package has "
                           "installed any of them, its updates will fail, because the mount is "

@@ -135,7 +135,9 @@ static enum err_code serve(struct member_mount *self, struct err *err)
     mount->events = member_events(self->member);
     if (options.reported_prefix)
         on_hook_changed(mount);
-    shown_owner_warn_of_loss(mount);
+    const char *warning = shown_owner_loss_warning(mount->options, false);
+    if (warning)
+        daemon_announce(mount->daemon, warning);
     covered_warn_of_files(mount, "to share them, unmount, move them elsewhere, mount again, and "
                                  "copy them in");
     code = mount_open(mount, member_kv(self->member), err);

@@ -88,17 +88,14 @@ void shown_owner_set_default(struct mount_options *options)
 
 /* The line's value is not applied instead: mount(8) may have used another line, and a daemon that
  * starts after a crash could find another value. */
-void shown_owner_warn_of_loss(const struct mount *mount)
+const char *shown_owner_loss_warning(const struct mount_options *options, bool is_client)
 {
-    const char *lost = mount->options->lost_owner, *remembered = mount->options->owner;
+#define LOSS "warning: owner= in /etc/fstab has no effect, because mount(8) has not passed it on; "
+    const char *lost = options->lost_owner, *remembered = options->owner;
     if (!lost || (remembered && strcmp(remembered, lost) == 0))
-        return;
-    char *line = mem_xformat(
-        "warning: owner= in /etc/fstab has no effect, because mount(8) has not passed it on; %s",
-        mount->handover->is_client ? "write chown= in its place, then unmount and mount again"
-                                   : "remove it, since it and chown= are only for client mounts");
-    daemon_announce(mount->daemon, line);
-    free(line);
+        return NULL;
+    return is_client ? LOSS "write chown= in its place, then unmount and mount again"
+                     : LOSS "remove it, since it and chown= are only for client mounts";
 }
 
 const char *shown_owner_warning(const struct mount_options *options)

@@ -1,7 +1,6 @@
 /* The texts of a client mount: its remembered commands, its inner mounts, and -o owner=. */
 #include <stdlib.h>
 
-#include "cluster/command/daemon.h"
 #include "fs/program/commands_text.h"
 #include "fs/program/inner_mounts.h"
 #include "fs/program/shown_owner.h"
@@ -57,12 +56,6 @@ static void try_command(const char *command)
     CHECK(!options.check && !options.probe && !options.check_uses_candidate);
     free(text);
     buf_release(&stored);
-}
-
-/* shown_owner.c refers to it, and the real one would need all libraries of a member. */
-void daemon_announce(const struct daemon *daemon, const char *line)
-{
-    (void)daemon, (void)line;
 }
 
 static void try_owner(const char *text)
