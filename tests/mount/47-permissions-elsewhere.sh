@@ -1,7 +1,7 @@
 #!/bin/sh
 # Permissions that root changes on one host count at once for a user on another, whose kernel has not heard of them.
 . "$(dirname "$0")/lib.sh"
-need_command setpriv setfacl inotifywait
+need_command perl setpriv setfacl inotifywait
 . "$(dirname "$0")/three.sh"
 # shellcheck disable=SC2034
 options="-o allow_other"
@@ -69,7 +69,8 @@ while [ "$round" -lt "$rounds" ]; do
     echo "root $round" >"$there/tmp/root"
     user tmp 'rm -f f' 2>"$work/err" &
     remover=$!
-    mv -f "$there/tmp/root" "$there/tmp/f"
+    # mv of coreutils 9.7 can fail, on any filesystem, if the target vanishes while it runs.
+    perl -e 'rename shift, shift or die "rename: $!\n"' "$there/tmp/root" "$there/tmp/f"
     wait "$remover" || :
     is "root's file in a sticky folder" "$(cat "$there/tmp/f" 2>&1)" "root $round"
     rm -f "$there/tmp/f"
