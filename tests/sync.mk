@@ -55,7 +55,7 @@ sync-faults: all tests/lossy/install-subject tests/lossy/lossy-restore tests/los
 UNIT += tests/unit/fs/sync/test_source_folder
 tests_unit_fs_sync_test_source_folder_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
 tests_unit_fs_sync_test_source_folder_LDFLAGS = $(AM_LDFLAGS) \
-	-Wl,--wrap=fstat,--wrap=fstatat,--wrap=objects_copy
+	-Wl,--wrap=fstat,--wrap=fstatat,--wrap=openat
 
 # the benchmark
 EXTRA_DIST += tests/bench/bench_sync.sh tests/bench/bench_sync.py

@@ -20,7 +20,7 @@ static struct {
     struct source_folder *folder;
     struct file_set *files;          /* the set that was last read from "published" */
     bool is_clock_stopped, is_large; /* main sets them for each group of tests */
-    unsigned copies, stats;          /* results: calls of objects_copy and fstatat */
+    unsigned copies, stats;          /* results: files opened for writing, and calls of fstatat */
 } the;
 
 static int apply_clock(int result, struct stat *status)
@@ -30,10 +30,11 @@ static int apply_clock(int result, struct stat *status)
     return result;
 }
 
+/* With link-time optimization, the linker can wrap only functions of other libraries. */
 /* NOLINTBEGIN(bugprone-reserved-identifier) */
 __typeof__(fstat) __real_fstat, __wrap_fstat;
 __typeof__(fstatat) __real_fstatat, __wrap_fstatat;
-__typeof__(objects_copy) __real_objects_copy, __wrap_objects_copy;
+__typeof__(openat) __real_openat, __wrap_openat;
 
 int __wrap_fstat(int fd, struct stat *ret)
 {
@@ -46,11 +47,14 @@ int __wrap_fstatat(int at, const char *path, struct stat *ret, int flags)
     return apply_clock(__real_fstatat(at, path, ret, flags), ret);
 }
 
-enum err_code __wrap_objects_copy(struct objects *objects, const struct file_entry *entry, int fd,
-                                  struct err *err)
+int __wrap_openat(int at, const char *path, int flags, ...)
 {
-    the.copies++;
-    return __real_objects_copy(objects, entry, fd, err);
+    va_list arguments;
+    va_start(arguments, flags);
+    mode_t mode = flags & O_CREAT ? va_arg(arguments, mode_t) : 0;
+    va_end(arguments);
+    the.copies += (flags & O_ACCMODE) == O_WRONLY;
+    return __real_openat(at, path, flags, mode);
 }
 /* NOLINTEND(bugprone-reserved-identifier) */
 
