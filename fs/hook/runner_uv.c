@@ -12,6 +12,7 @@
 #include <uv.h>
 
 #include "fs/hook/transcript.h"
+#include "proto/base/crash.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
@@ -171,6 +172,7 @@ static void end_run(struct runner *runner, int exit_status, const char *reason)
 static void run_launch(uv_work_t *work)
 {
     struct runner *runner = work->data;
+    crash_prepare_thread();
     runner->launch_error =
         launch_command(&runner->run.launch, &runner->launched, &runner->launched_output);
 }

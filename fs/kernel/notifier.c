@@ -162,6 +162,7 @@ static void enqueue(struct notifier *notifier, struct item *item)
 static void *search_main(void *argument)
 {
     struct notifier *notifier = argument;
+    crash_prepare_thread();
     struct watchers *found = replay_search(notifier->replay);
     pthread_mutex_lock(&notifier->mutex);
     notifier->search.found = found;

@@ -31,11 +31,12 @@ static int append_address(struct dl_phdr_info *object, size_t size, void *addres
     size_t offset = *(uintptr_t *)address - object->dlpi_addr;
     const ElfW(Phdr) *parts = object->dlpi_phdr;
     const char *slash = strrchr(object->dlpi_name, '/');
+    const char *name = slash ? slash + 1 : object->dlpi_name;
     size = strlen(frames);
     for (size_t i = 0; i < object->dlpi_phnum; i++)
         if (parts[i].p_type == PT_LOAD && offset - parts[i].p_vaddr < parts[i].p_memsz)
-            return snprintf(frames + size, sizeof frames - size, " %.40s%s%#zx",
-                            slash ? slash + 1 : "", slash ? "+" : "", offset);
+            return snprintf(frames + size, sizeof frames - size, " %.40s%s%#zx", name,
+                            *name ? "+" : "", offset);
     return 0;
 }
 
@@ -107,12 +108,11 @@ void crash_handle(int number, siginfo_t *info, void *context)
         else
             log_line(step == LOG_HEADING ? heading : frames);
     pthread_sigmask(SIG_SETMASK, &all, NULL);
-    syscall(SYS_timer_delete, step_timer);
     syscall(SYS_timer_delete, kill_timer); /* it would cut the core dump short */
     *machine = original;
-    /* The signal arrives when this returns. Unlike raise, it keeps the address of the fault. */
     (void)signal(number, SIG_DFL);
-    if (syscall(SYS_rt_tgsigqueueinfo, getpid(), self, number, info) != 0)
+    /* A fault recurs when this returns, so that the kernel logs it. If not, the timer is left. */
+    if (info->si_code <= 0 || step_timer < 0)
         (void)raise(number);
 }
 

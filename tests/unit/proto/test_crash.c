@@ -4,6 +4,7 @@
 #include <link.h>
 #include <pthread.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -167,6 +168,21 @@ static void a_signal_without_a_fault_ends_the_process_too(void **state)
     }
 }
 
+/* The kernel reports an error of memory that nothing has touched yet in this way. */
+static void send_fault_and_wait(void)
+{
+    siginfo_t info = {.si_signo = SIGBUS, .si_code = BUS_MCEERR_AO};
+    if (syscall(SYS_rt_tgsigqueueinfo, getpid(), syscall(SYS_gettid), SIGBUS, &info) == 0)
+        sleep(60);
+}
+
+static void a_fault_that_does_not_recur_ends_the_process_too(void **state)
+{
+    (void)state;
+    assert_int_equal(signal_after(send_fault_and_wait), SIGBUS);
+    assert_logged("SIGBUS,");
+}
+
 /* ---- a report that is disturbed ---- */
 
 static void (*disturb)(void);
@@ -242,6 +258,7 @@ int main(void)
         cmocka_unit_test_setup(a_call_of_a_null_pointer_names_the_caller, start),
         cmocka_unit_test_setup(a_stack_overflow_is_reported, start),
         cmocka_unit_test_setup(a_signal_without_a_fault_ends_the_process_too, start),
+        cmocka_unit_test_setup(a_fault_that_does_not_recur_ends_the_process_too, start),
         cmocka_unit_test(a_step_that_faults_or_waits_is_skipped),
         cmocka_unit_test(a_second_crash_does_not_cut_the_report_short),
         cmocka_unit_test(a_step_that_cannot_be_interrupted_is_killed),
