@@ -18,7 +18,8 @@ functions() { grep 'stack of the crash' "$log" | grep -o ' 0x[0-9a-f]*' | xargs 
 # Empties the log, because a report would fail the test at its end.
 has_reported() { # SIGNAL
     logged "concordfs: version $version crashed with SIG$1,"
-    holds "the stack at SIG$1" "$(functions)" daemon_run
+    # The compiler can inline or leave out any frame but the outermost.
+    holds "the stack at SIG$1" "$(functions)" "_start at"
     : >"$log"
 }
 

@@ -33,5 +33,5 @@ cat out
 IFS=': ' read -r function _ file line _ <out
 is "the function" "$function" op_symlink
 holds "the source at $file:$line" "$(sed -n "$((line - 2)),${line}p" "$BUILDDIR/release-build/source/$file")" 'op_symlink('
-holds "its callers" "$(cat out)" 'daemon_run at '
+holds "its callers" "$(cat out)" '_start at '
 finish
