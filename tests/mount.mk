@@ -97,6 +97,7 @@ power-soak: all $(check_PROGRAMS) $(check_DATA)
 # built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
 RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d 07ce177c 13e14e7b 9fc1aeb6 74dea5a2
 OLD_CONCORDFS = $(RELEASES:%=released-%/concordfs)
+upgrade_test = $(soak_environment) CI=true $(srcdir)/tests/isolate --network
 EXTRA_DIST += tests/released/build
 .PHONY: upgrade-check upgrade-check-certificates
 $(RELEASES:%=released-%/concordfs):
@@ -104,16 +105,16 @@ $(RELEASES:%=released-%/concordfs):
 upgrade-check-certificates: concordfs $(OLD_CONCORDFS)
 	@for old in $(abspath $(OLD_CONCORDFS)); do \
 	  echo "== upgrade with certificates from $$old"; \
-	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade-certificates $$old || exit 1; \
+	  $(upgrade_test) $(srcdir)/tests/script/upgrade-certificates $$old || exit 1; \
 	done
 upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS) upgrade-check-certificates
 	@for old in $(abspath $(OLD_CONCORDFS)); do \
 	  echo "== upgrade from $$old"; \
-	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade $$old && \
-	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/downgrade $$old && \
-	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade $$old && \
-	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old && \
-	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-sync $$old || exit 1; \
+	  $(upgrade_test) $(srcdir)/tests/script/upgrade $$old && \
+	  $(upgrade_test) $(srcdir)/tests/script/downgrade $$old && \
+	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade $$old && \
+	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old && \
+	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-sync $$old || exit 1; \
 	done
 
 # Tests of client mounts.
