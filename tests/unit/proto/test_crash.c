@@ -91,6 +91,13 @@ NO_INLINE static void recurse(void)
     counter++;
 }
 
+static void run_in_thread(void *(*function)(void *))
+{
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, function, NULL) == 0)
+        pthread_join(thread, NULL);
+}
+
 static void *recurse_with_blocked_signals(void *context)
 {
     sigset_t all;
@@ -103,9 +110,7 @@ static void *recurse_with_blocked_signals(void *context)
 
 static void recurse_in_thread(void)
 {
-    pthread_t thread;
-    if (pthread_create(&thread, NULL, recurse_with_blocked_signals, NULL) == 0)
-        pthread_join(thread, NULL);
+    run_in_thread(recurse_with_blocked_signals);
 }
 
 static int start(void **state)
@@ -223,9 +228,7 @@ static void *write_null_in_thread(void *context)
 
 static void crash_another_thread(void)
 {
-    pthread_t thread;
-    if (pthread_create(&thread, NULL, write_null_in_thread, NULL) == 0)
-        pthread_join(thread, NULL);
+    run_in_thread(write_null_in_thread);
 }
 
 static void a_second_crash_does_not_cut_the_report_short(void **state)
