@@ -59,6 +59,20 @@ import subprocess
 with open(\"f\", \"w\") as f:
     subprocess.run([\"echo\", \"one\"], stdout=f)
     subprocess.run([\"echo\", \"two\"], stdout=f)"'
+# A server closes a duplicate on the way. It has many descriptors, and their numbers may have a gap.
+cat >"$work/server.py" <<'END'
+import os, sys
+connections = [os.open("/dev/null", os.O_RDWR) for _ in range(int(sys.argv[1]))]
+file = os.open("f", os.O_WRONLY | os.O_TRUNC)
+for ended in sys.argv[2:]:
+    os.close(connections[int(ended)])
+copy = os.dup(file)
+os.write(copy, b"head\n")
+os.close(copy)
+os.write(file, b"tail\n")
+os.close(file)
+END
+for connections in 50 "50 18 30" "250 18 200"; do once 'head\ntail\n' "python3 $work/server.py $connections"; done
 # Appending: what every process adds is there, in whole lines.
 : >"$file"
 workers=
