@@ -270,9 +270,10 @@ static enum proc_answer is_detached(pid_t id, int number)
     struct mount_table table;
     if (!mount || !mount_table_take_file(mount_table_open(id), &table))
         return PROC_UNKNOWN;
-    bool is_attached = mount_table_find_id(&table, strtoull(mount, NULL, 10)) != NULL;
+    const struct mount_entry *entry = mount_table_find_id(&table, strtoull(mount, NULL, 10));
+    bool is_gone = !entry || mount_table_is_replaced(&table, entry);
     mount_table_release(&table);
-    return proc_answer_of(!is_attached);
+    return proc_answer_of(is_gone);
 }
 
 struct detached_search {

@@ -113,6 +113,25 @@ static void test_stacked_mounts(void **state)
     mount_table_release(&table);
 }
 
+/* As before Linux 6.5, mount 3 has replaced the dead mount 2. Mount 5 is only a bind mount of 4. */
+static void test_replaced_mounts(void **state)
+{
+    (void)state;
+    struct mount_table table = parse("1 1 8:1 / / rw - ext4 /dev/sda rw\n"
+                                     "2 1 0:2 / /a rw - fuse.concordfs concordfs:/ rw\n"
+                                     "3 2 0:3 / /a rw - fuse.concordfs concordfs:/ rw\n"
+                                     "4 1 0:4 / /b rw - fuse.concordfs concordfs:/ rw\n"
+                                     "5 4 0:4 / /b rw - fuse.concordfs concordfs:/ rw\n"
+                                     "6 1 0:6 / /c rw - tmpfs none rw\n"
+                                     "7 6 0:7 / /c rw - fuse.concordfs concordfs:/ rw\n"
+                                     "8 7 0:8 / /c rw - tmpfs none rw\n");
+    assert_int_equal(table.count, 8);
+    for (size_t i = 0; i < table.count; i++)
+        assert_int_equal(mount_table_is_replaced(&table, &table.entries[i]),
+                         table.entries[i].id == 2);
+    mount_table_release(&table);
+}
+
 static void test_proc(void **state)
 {
     (void)state;
@@ -146,6 +165,7 @@ int main(void)
         cmocka_unit_test(test_long_lines_and_tables),
         cmocka_unit_test(test_malformed_lines),
         cmocka_unit_test(test_stacked_mounts),
+        cmocka_unit_test(test_replaced_mounts),
         cmocka_unit_test(test_proc),
         cmocka_unit_test(test_path_below),
     };
