@@ -110,11 +110,21 @@ static void read_field(struct bytes request, size_t offset, void *ret, size_t si
         memcpy(ret, request.data + offset, size);
 }
 
-bool device_can_resend(struct bytes init)
+static bool offers(struct bytes init, uint32_t flag2)
 {
     uint32_t flags[2] = {0};
     read_field(init, INIT_FLAGS_AT, flags, sizeof(flags));
-    return flags[0] & INIT_EXT && flags[1] & HAS_RESEND;
+    return flags[0] & INIT_EXT && flags[1] & flag2;
+}
+
+bool device_can_resend(struct bytes init)
+{
+    return offers(init, HAS_RESEND);
+}
+
+bool device_can_map_shared(struct bytes init)
+{
+    return offers(init, ALLOW_MMAP);
 }
 
 static uint32_t minor_version(struct bytes init)

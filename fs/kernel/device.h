@@ -13,8 +13,10 @@
 void device_greet(int fd, void (*answer)(void *context), void *context);
 /* The same for an INIT that an earlier daemon has answered: the answer is discarded. */
 void device_greet_again(int fd, void (*answer)(void *context), void *context);
-/* Returns true if the kernel that has sent this INIT can resend requests. */
+/* Return true if the kernel that has sent this INIT can resend requests, and if it allows
+ * MAP_SHARED on a file that was opened with direct_io. */
 bool device_can_resend(struct bytes init);
+bool device_can_map_shared(struct bytes init);
 /* Return true if, on the kernel that has sent this INIT, device_is_waiting works (Linux 5.2), and
  * if device_expire keeps the name. */
 bool device_can_probe(struct bytes init);

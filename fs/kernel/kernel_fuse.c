@@ -715,6 +715,7 @@ static void adapt(struct kernel_fuse *door, int journal)
 {
     struct bytes init = buf_bytes(&door->connection.init);
     door->kernel.drops_names = !device_can_expire(init);
+    door->kernel.refuses_shared_maps = !device_can_map_shared(init);
     if (door->options.is_kept && !device_can_resend(init) && device_can_probe(init))
         door->journal = journal_open(journal, kernel_fd(&door->kernel));
 }

@@ -24,6 +24,9 @@
 #include "fs/program/request_timeout.h"
 #include "proto/status_report.h"
 
+/* Follows "shared mappings: " in the status and in the log. */
+#define MOUNT_NO_SHARED_MAPS "no (they need Linux 6.6; see \"Kernels\" in concordfs(7))"
+
 struct mount;
 
 struct mount_owner {

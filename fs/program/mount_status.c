@@ -33,6 +33,8 @@ void mount_write_status_for(const struct mount *mount, uid_t uid, const struct s
         status_write_number(to, "keeper", (uint64_t)mount->handover->peer);
     status_write_number(to, "restarts", restart_facts(mount->fs)->crashes);
     status_write_number(to, "upgrades", restart_facts(mount->fs)->upgrades);
+    if (mount->kernel->refuses_shared_maps)
+        status_write_flag(to, "shared mappings", false, MOUNT_NO_SHARED_MAPS);
     const char *warning = invisible_warning(mount->fs);
     if (warning)
         status_write_text(to, "callers", warning);

@@ -157,6 +157,8 @@ struct kernel {
     const struct kernel_ops *ops;
     /* KERNEL_NOTE_ENTRY also detaches the working directories and mounts at and below the name. */
     bool drops_names;
+    /* mmap(2) with MAP_SHARED fails with ENODEV, except in snapshots. */
+    bool refuses_shared_maps;
 };
 
 /* ---- the real one (kernel_fuse.c) ---- */
