@@ -34,6 +34,17 @@ static inline unsigned test_repetitions(unsigned brief, unsigned full)
     return value && *value ? full : brief;
 }
 
+/* Skips a case because this host lacks what. With CI=true, that is a failure. A case that does not
+ * apply to a kind of build or processor calls skip() instead. */
+static inline void test_lacks(const char *what)
+{
+    const char *ci = getenv("CI");
+    if (ci && strcmp(ci, "true") == 0)
+        fail_msg("cannot run without %s, and CI requires it", what);
+    print_message("skipped: it needs %s\n", what);
+    skip();
+}
+
 /* A new empty folder under $TMPDIR (or /tmp); the path stays valid until test_folder_remove. */
 static inline char *test_folder_new(void)
 {

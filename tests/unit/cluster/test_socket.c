@@ -538,7 +538,7 @@ static void test_another_user_is_not_privileged(void **state)
     char *path = mem_xformat("%s/sock", member->folder);
     if (geteuid() != 0) {
         free(path);
-        skip();
+        test_lacks("root");
     }
     assert_int_equal(chmod(member->folder, 0755) | chmod(path, 0666), 0);
     become(65534);

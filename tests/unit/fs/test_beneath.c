@@ -260,7 +260,7 @@ static void test_mount_on_top(void **state)
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));
     if (WEXITSTATUS(status) == 77)
-        skip();
+        test_lacks("mount namespaces");
     assert_int_equal(WEXITSTATUS(status), 0);
 }
 

@@ -221,6 +221,8 @@ static void test_a_lost_quorum_is_told(void **state)
 static int64_t wait_of_getattr(struct sim_mount *mount, uint64_t node)
 {
     struct kernel_request request = request_of(KERNEL_GETATTR, node);
+    /* On a busy machine, the last barrier may count as slow, and then spares this one. */
+    mount->fs->barriers = (struct barriers){0};
     struct sim_call *call = sim_mount_send(mount, &request);
     assert_false(kv_direct_is_idle(&mount->direct));
     int64_t wait = container_of(mount->direct.queue.next, struct kv_request, link)->timeout_ms;

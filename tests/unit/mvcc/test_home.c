@@ -755,7 +755,7 @@ static void test_room_is_set_aside(bool on_disk)
     assert_true(before <= total);
     if (before < HOME_RESERVE_SIZE + 2 * SPACE_LOW) {
         place_free(&place);
-        skip();
+        test_lacks("more free space");
     }
     assert_ok(home_reserve(place.home, NULL));
     assert_ok(home_reserve(place.home, NULL));

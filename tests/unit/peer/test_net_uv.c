@@ -46,7 +46,7 @@ static void test_over_ipv6(void **state)
     if (fd >= 0)
         close(fd);
     if (!has_v6)
-        skip();
+        test_lacks("IPv6");
     converse(*state, "[::1]");
 }
 
@@ -63,7 +63,7 @@ static void test_every_address_of_ipv6_is_every_address(void **state)
     hall.net = fixture->net;
     if (net_listen(fixture->net, "[::]:0", &acceptor, &hall.listener, &err) != ERR_OK) {
         free(hall.ends);
-        skip();
+        test_lacks("IPv6");
     }
     snprintf(address, sizeof(address), "127.0.0.1:%u", net_uv_port(hall.listener));
     end_connect(&end, fixture->net, address);
@@ -669,7 +669,7 @@ static void assert_vanishing_is_noticed(bool writes)
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));
     if (WEXITSTATUS(status) == 77)
-        skip();
+        test_lacks("network namespaces");
     assert_int_equal(WEXITSTATUS(status), 0);
 }
 

@@ -57,7 +57,7 @@ static void a_status_with_many_groups_is_read_whole(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(groups); i++)
         groups[i] = 1400000000 + (gid_t)i;
     if (setgroups(ARRAY_COUNT(groups), groups) != 0)
-        skip();
+        test_lacks("the right to set groups");
     assert_int_equal(proc_read_status(getpid(), &status), PROC_YES);
     assert_false(status.is_exiting);
     assert_true(status.capabilities != 0);

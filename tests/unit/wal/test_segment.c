@@ -243,7 +243,7 @@ static void test_blocks_are_written_before_use(void **state)
     assert_ok(fixture_prepare(place->wal, NULL));
     int count = unwritten_extents(place, "wal/0000000000000001.seg");
     if (count < 0)
-        skip();
+        test_lacks("a filesystem with FIEMAP");
     assert_int_equal(count, 0);
     assert_int_equal(unwritten_extents(place, "wal/0000000000000002.zero"), 0);
 }

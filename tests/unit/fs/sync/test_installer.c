@@ -451,7 +451,7 @@ static void test_two_pods(void **state)
 {
     (void)state;
     if (setxattr("dir", "user.test", "", 0, 0) != 0)
-        skip();
+        test_lacks("extended attributes");
     assert_ok(install("a=1"));
     fixture.options.data_path = "second";
     restart();
@@ -503,7 +503,7 @@ static void test_owners_and_labels(void **state)
     if (chown("dir/a", 7, 8) || setxattr("dir/a", access, acl, sizeof acl - 1, 0) ||
         setxattr("dir", "system.posix_acl_default", acl, sizeof acl - 1, 0) ||
         setxattr("dir/a", "security.selinux", label, sizeof label, 0))
-        skip();
+        test_lacks("root, ACLs and extended attributes");
     assert_installs("a=1 l>a new=1:0 plain=1", "a=1:640 l>a new=1:0 plain=1");
     assert_int_equal(getxattr("dir/a", access, value, sizeof value), sizeof acl - 1);
     assert_memory_equal(value, acl, sizeof acl - 1);
@@ -523,7 +523,7 @@ static void test_without_root(void **state)
 {
     (void)state;
     if (geteuid() != 0)
-        skip();
+        test_lacks("root");
     shell("chown -R 7 .; mkdir dir/r; printf x >dir/x");
     CHECK(seteuid(7) == 0);
     fixture.options.directory = "dir";
@@ -540,7 +540,7 @@ static void test_late_adoption_without_root(void **state)
 {
     (void)state;
     if (geteuid() != 0)
-        skip();
+        test_lacks("root");
     shell("printf 1 | tee dir/public >dir/private; chown -R 7:8 .; chmod 640 dir/private");
     CHECK(seteuid(7) == 0);
     fixture.options.directory = "dir";
@@ -555,7 +555,7 @@ static void test_foreign_hidden_folder(void **state)
 {
     (void)state;
     if (geteuid() != 0)
-        skip();
+        test_lacks("root");
     assert_ok(install("a=1"));
     char *command = mem_xformat("chmod 1777 dir; install -d -o 7 dir/%s",
                                 fixture.installer->target.hidden_name);
@@ -569,7 +569,7 @@ static void test_mounts(void **state)
 {
     (void)state;
     if (unshare(CLONE_NEWNS) != 0 || mount("", "/", "", MS_REC | MS_PRIVATE, NULL) != 0)
-        skip();
+        test_lacks("mount namespaces");
     shell("printf longer >bound; touch dir/f; mkdir dir/m");
     CHECK(mount("bound", "dir/f", "", MS_BIND, NULL) == 0);
     CHECK(mount("tmpfs", "dir/m", "tmpfs", 0, "nr_blocks=2,mode=755") == 0);

@@ -43,7 +43,7 @@ static void begin(const char *commands, const char *directory)
 {
     if (geteuid() != 0 || setgroups(0, NULL) != 0 ||
         system("setfacl -m u:7:x . && setfacl -b .") != 0)
-        skip();
+        test_lacks("root and ACLs");
     CHECK(chmod(".", 0755) == 0);
     shell(commands);
     snprintf(fixture.directory, sizeof fixture.directory, "%s/%s", fixture.home, directory);
@@ -87,7 +87,7 @@ static void begin_in_container(void)
         system("umask 022; layer() (cd top && mkdir -p image/etc/conf.d upper work merged && "
                "mount -t overlay -o lowerdir=image,upperdir=upper,workdir=work overlay merged); "
                "layer || { mount -t tmpfs -o mode=755 tmpfs top && layer; }") != 0)
-        skip();
+        test_lacks("mount namespaces and overlayfs");
     shell(AWAIT_TICK);
 }
 

@@ -44,13 +44,13 @@ static void return_to(const char *rules, const char *tree)
 static void need_root(void)
 {
     if (geteuid() != 0)
-        skip();
+        test_lacks("root");
 }
 
 static void need_attributes(void)
 {
     if (setxattr("dir", "user.test", "", 0, 0) != 0)
-        skip();
+        test_lacks("extended attributes");
 }
 
 #define assert_dir(tree) assert_string_equal(tree_of("dir"), tree)
@@ -101,7 +101,7 @@ static void a_rule_neither_widens_nor_narrows_the_mask_of_an_acl(void **state)
     need_root();
     shell("printf 0 | tee dir/early >dir/late");
     if (setxattr("dir/early", "system.posix_acl_access", acl, sizeof acl - 1, 0) != 0)
-        skip();
+        test_lacks("ACLs");
     shell("chmod 600 dir/*");
     commit("* owner=:7", "early=1:640 late=1:640");
     assert_int_equal(setxattr("dir/late", "system.posix_acl_access", acl, sizeof acl - 1, 0), 0);

@@ -189,10 +189,13 @@ static void extended_attributes_are_removed(void **state)
     static const char *const paths[] = {"source/a", "source/d", "source"};
     (void)state;
     for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
-        if (setxattr(paths[i], "user.mark", "x", 1, 0) != 0)
-            skip();
+        const char *name = "user.mark";
+        if (setxattr(paths[i], name, "x", 1, 0) != 0)
+            name = "trusted.mark"; /* a tmpfs has no other kind before Linux 6.6 */
+        if (setxattr(paths[i], name, "x", 1, 0) != 0)
+            test_lacks("extended attributes");
         prepare();
-        assert_true(getxattr(paths[i], "user.mark", NULL, 0) < 0);
+        assert_true(getxattr(paths[i], name, NULL, 0) < 0);
     }
 }
 
