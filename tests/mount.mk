@@ -62,7 +62,7 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
 	tests/mount/namespaces.py tests/mount/claim.py tests/mount/connections.py tests/mount/kept.py \
-	tests/mount/permissions.py
+	tests/mount/permissions.py tests/mount/shared_maps.py
 
 # The cost of 1,000 small changes in log and quota, for files of each size.
 EXTRA_DIST += tests/mount/change_costs.py

@@ -46,6 +46,7 @@ class Suite(Generic[P, D]):
     format: Callable[[P, D | None], str]
     compare: Callable[[P, Places], D | None]
     shrink: Callable[[P, D, Places], tuple[P, D]]
+    without_maps: Callable[[P], P]  # for a kernel that allows no shared mappings
     rights: Sequence[str] = (ROOT,)
 
     def load(self, source: Source, without: list[str]) -> P:
@@ -58,6 +59,8 @@ class Suite(Generic[P, D]):
 
     def check(self, source: Source, without: list[str], places: Places) -> tuple[P, D | None]:
         program = self.load(source, without)
+        if not places.has_shared_maps:
+            program = self.without_maps(program)
         try:
             return program, self.compare(program, places)
         except RuntimeError as error:
@@ -182,8 +185,10 @@ class Run(Generic[P, D]):
 
     def run(self, sources: list[Source]) -> None:
         while sources:
-            with self.start() as started:
-                self.run_round(sources, *started)
+            with self.start() as (mounts, places, pool):
+                if not places.has_shared_maps:
+                    print("this kernel has no shared mappings, so the programs run without them")
+                self.run_round(sources, mounts, places, pool)
             if sources:
                 print(f"{len(sources)} programs left")
 

@@ -7,6 +7,7 @@ import socket
 import subprocess
 import tempfile
 import time
+from pathlib import Path
 from typing import NamedTuple
 
 from .program import HOSTS
@@ -26,6 +27,7 @@ class Places(NamedTuple):
     timeout: float
     rights: str
     command: list[str]  # starts a further daemon with these rights, for a mount below `disk`
+    has_shared_maps: bool
 
 
 def socket_of(mount: str) -> str:
@@ -151,7 +153,17 @@ class Mounts(Members):
         daemon = prepare_daemon(self.rights, self.program, self.folder, self.cleanup)
         command = [*daemon, "mount", "-f", *self.options]
         mounts = self.start_layouts(layouts, command)
-        return Places(self.make_folder("disk"), mounts, timeout, self.rights, command)
+        return Places(self.make_folder("disk"), mounts, timeout, self.rights, command,
+                      self.has_shared_maps(mounts[layouts[0]][0]))
+
+    def has_shared_maps(self, mount: str) -> bool:
+        # The mount's user may be unable to read the source folder.
+        script = (Path(__file__).parents[1] / "mount/shared_maps.py").read_text()
+        probe = subprocess.run([*user_prefix(self.rights), "python3", "-c", script, mount],
+                               env={"PATH": os.defpath}, stdout=subprocess.PIPE, check=False)
+        if probe.returncode:
+            raise RuntimeError("the probe for shared mappings has failed")
+        return probe.stdout == b"yes\n"
 
     def close(self) -> None:
         super().close()

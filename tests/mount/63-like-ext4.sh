@@ -47,6 +47,16 @@ start_mount -o allow_other
 # shellcheck disable=SC2086
 sh "$work/play" "$mnt" "$work/ours" $modes
 
+# Without shared mappings, each row that makes one on ext4 must fail with ENODEV. These rows are then left out of the comparison.
+if ! has_shared_maps "$mnt"; then
+    maps='mmap[.]MAP_SHARED\|mmap[.]mmap(f, 0)'
+    results() { grep "^[0-9].*\($maps\)" "$work/$1" | cut -f 2; }
+    for mode in $modes; do
+        is "$mode: shared mappings" "$(results "ours.$mode")" "$(results "theirs.$mode" | sed '/^EACCES$/!s/.*/ENODEV/')"
+        sed -i "/$maps/d" "$work/ours.$mode" "$work/theirs.$mode"
+    done
+fi
+
 count() { sed -n "s/^# $1 \([0-9]*\) .*/\1/p" "$work/$2"; } # held|kept OUTPUT
 
 for mode in $modes; do

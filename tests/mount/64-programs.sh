@@ -47,6 +47,10 @@ run_git() {
 run_lmdb() {
     mkdir "$a/lmdb"
     load() { seq "$2" $(($2 + 1999)) | mdb_load -T "$1/lmdb"; }
+    if ! has_shared_maps "$a"; then
+        load "$a" 10000 2>&1 | grep "No such device"
+        return
+    fi
     load "$a" 10000
     load "$a" 20000 &
     load "$a" 30000

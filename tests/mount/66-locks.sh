@@ -69,9 +69,17 @@ is "the confirmed rows with a journal" "$(wc -l <"$work/told")" $((rows * 6))
 
 # Only one host at a time can use WAL mode. Inserts may therefore fail, but no confirmed one may be
 # lost.
-sqlite3 "$a/wal.db" 'pragma journal_mode=wal; create table t (x)' >/dev/null
-sqlite3 "$a/wal.db" 'select * from t' ".system sqlite3 $b/wal.db 'insert into t values (1)' || echo refused" >"$work/out" 2>&1
-grep -q refused "$work/out" || wrong "a second host has opened a database in WAL mode"
-inserts wal.db
+if has_shared_maps "$a"; then
+    sqlite3 "$a/wal.db" 'pragma journal_mode=wal; create table t (x)' >/dev/null
+    sqlite3 "$a/wal.db" 'select * from t' ".system sqlite3 $b/wal.db 'insert into t values (1)' || echo refused" >"$work/out" 2>&1
+    grep -q refused "$work/out" || wrong "a second host has opened a database in WAL mode"
+    inserts wal.db
+else
+    # The FAQ describes this trap, and the way back.
+    is "the change to WAL mode" "$(sqlite3 "$a/journal.db" 'pragma journal_mode=wal')" wal
+    fails_with "disk I/O error" sqlite3 "$a/journal.db" 'select count(*) from t'
+    ends 0 sqlite3 "$a/journal.db" 'pragma locking_mode=exclusive; pragma journal_mode=delete'
+    is "the rows after the way back" "$(sqlite3 "$b/journal.db" 'select count(*) from t')" $((rows * 6))
+fi
 is "saves on an old version" "$(grep -h 'was changed meanwhile' "$work"/?/log)" ""
 finish

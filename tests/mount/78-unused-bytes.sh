@@ -44,14 +44,15 @@ for file in "$app/sparse" "$app/copied" "$app/.snapshot/$(revision)/sparse" "$ap
 done
 
 # What is not saved yet is no hole, also in a mapped page.
-silent "data in a hole" python3 - "$app/copied" <<'END'
-import mmap, os, sys
+silent "data in a hole" env PYTHONPATH="$SRCDIR/tests/mount" python3 -B - "$app/copied" "$mnt" <<'END'
+import mmap, os, shared_maps, sys
 file = os.open(sys.argv[1], os.O_RDWR)
 os.pwrite(file, b"x", 1 << 20)
 assert os.lseek(file, 4096, os.SEEK_DATA) == 1 << 20
-pages = mmap.mmap(file, 0)
-pages[1 << 19] = 1
-assert os.lseek(file, 4096, os.SEEK_DATA) <= 1 << 19
+if shared_maps.are_possible(sys.argv[2]):
+    pages = mmap.mmap(file, 0)
+    pages[1 << 19] = 1
+    assert os.lseek(file, 4096, os.SEEK_DATA) <= 1 << 19
 END
 
 # A small file shares its one value with its first chunk, and here also with a pin that needs all of it.

@@ -2,6 +2,7 @@
 # A mount whose daemon was killed is replaced while a program goes on saving: what was saved is in the mount, and
 # nothing is in the folder below. And a mount right after an unmount serves.
 . "$(dirname "$0")/lib.sh"
+need_command python3
 under=$work/under peer=$work/peer writer=''
 # shellcheck disable=SC2317
 end() {
@@ -39,6 +40,13 @@ replace() { # NAME: kills and replaces the mount while files NAME-N are saved
     done <"$work/saved"
 }
 
+# The kernel checks the flags of move_mount(2), here MOVE_MOUNT_BENEATH, before its other arguments.
+can_mount_beneath() {
+    python3 -c 'import ctypes, errno, sys
+ctypes.CDLL(None, use_errno=True).syscall(429, -1, b"", -1, b"", 0x200)
+sys.exit(ctypes.get_errno() == errno.EINVAL)'
+}
+
 # With shared propagation, the new mount must also appear in $peer, a bind mount of the same folder.
 mkdir "$under" "$peer"
 mount --bind "$under" "$under"
@@ -48,9 +56,10 @@ for propagation in private shared; do
     mount --make-$propagation "$under"
     [ "$propagation" = private ] || mount --bind "$under" "$peer"
     start_mount
-    first=$(mounts)
+    wanted=$(mounts)
+    can_mount_beneath || wanted=$(mounts && mounts) # the dead mount stays below the new one
     replace "$propagation"
-    is "the line in /proc/mounts, $propagation" "$(mounts)" "$first"
+    is "the lines in /proc/mounts, $propagation" "$(mounts)" "$wanted"
     [ "$propagation" = private ] || [ -s "$peer/mnt/shared-1" ] || wrong "the other place does not show it"
     stop_mount
     is "the folder below, $propagation" "$(ls "$mnt")" ""

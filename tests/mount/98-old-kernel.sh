@@ -1,13 +1,14 @@
 #!/bin/sh
-# A member and a client mount on a kernel that can neither resend requests nor expire a name. older.so imitates one, unless
-# IS_OLD_KERNEL says that this is one.
+# A member and a client mount on a kernel that can neither resend requests nor expire a name. older.so imitates one, and
+# changes nothing on a real one.
 # shellcheck disable=SC2016,SC2317
 [ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/client.sh
 . "$(dirname "$0")/client.sh"
-[ -n "${IS_OLD_KERNEL-}" ] || MOUNT_ENV="LD_PRELOAD=$BUILDDIR/tests/mount/older.so ASAN_OPTIONS=verify_asan_link_order=0"
+MOUNT_ENV="LD_PRELOAD=$BUILDDIR/tests/mount/older.so ASAN_OPTIONS=verify_asan_link_order=0"
+need_command python3 script
 web=$work/web
 mkdir "$work/bare" "$work/bound"
 mount --bind "$work" "$work/bare" # shows the folders below the mounts
@@ -27,6 +28,20 @@ for folder in "$mnt" "$web"; do
     is "restart on $folder" "$(field "$folder" restart)" on
     until_true "the keeper of $folder has the journal" has_journal "$folder"
 done
+
+say "the log and the status say that shared mappings fail, which is no warning"
+for folder in "$mnt" "$web"; do
+    ! has_shared_maps "$folder" || wrong "$folder has shared mappings"
+    ends 0 "$program" status --json "$folder"
+    holds "the JSON status" "$(cat "$work/out")" '"shared_mappings":false'
+    ends 0 "$program" health --data "$folder"
+    script -qec "$program status --long $folder" /dev/null >"$work/out"
+    is "warnings on a terminal" "$(grep -ci 'warning' "$work/out")" 0
+    is "lines about mappings" "$(grep -c 'mappings' "$work/out")" 1
+done
+is "a shared mapping in a snapshot" "$(python3 -c 'import mmap, sys
+with open(sys.argv[1]) as file:
+    print(mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)[:].decode())' "$app/.snapshot/$(revision)/conf/x")" 1
 
 say "keys come and go in a working directory, and a mount below it stays"
 for folder in "$app" "$web"; do
@@ -77,13 +92,11 @@ is "descriptors and a bind mount" "$(cat <&3) $(cat <&4) $(cat "$work/bound/x")"
 exec 3<&- 4<&-
 umount "$work/bound"
 
-if [ -z "${IS_OLD_KERNEL-}" ]; then
-    say "a request that the daemon has only just read"
-    # older.c kills the daemon when it has read this name. That is the fourth crash of this mount, and the next daemon
-    # must still respond.
-    fails_with "No such file" stat "$mnt/killed-after-this-read"
-    is "the restarts" "$(field "$mnt" restarts)" 4
-fi
+say "a request that the daemon has only just read"
+# older.c kills the daemon when it has read this name. That is the fourth crash of this mount, and the next daemon
+# must still respond.
+fails_with "No such file" stat "$mnt/killed-after-this-read"
+is "the restarts" "$(field "$mnt" restarts)" 4
 
 say "more requests wait than the journal has slots at first; they outlast crashes and an upgrade"
 exec 9>"$mnt/lock"
@@ -109,12 +122,15 @@ done
 ends 0 "$program" upgrade "$web"
 crash "$web"
 is "the client mount" "$(field "$web" upgrades) $(cat "$web/conf/x")" "1 1"
+for file in "$log" "$(field "$web" data)/log"; do
+    is "lines about mappings in $file, after all restarts" "$(grep -c 'concordfs: shared mappings: no' "$file")" 1
+done
 
 say "a mount that fusermount3 has made"
 mkdir "$work/user" "$work/user/mnt"
 cp "$program" "$work/user/concordfs"
 cp "$invitation" "$work/user"
-[ -n "${IS_OLD_KERNEL-}" ] || cp "$BUILDDIR/tests/mount/older.so" "$work/user"
+cp "$BUILDDIR/tests/mount/older.so" "$work/user"
 chown -R 65534 "$work/user"
 mknod -m 666 /var/lib/fuse c 10 229
 mount --bind /var/lib/fuse /dev/fuse
@@ -124,6 +140,6 @@ is "a descriptor after a crash, and the mounts" "$(cd "$work/user" && setpriv --
     exec 3<mnt/conf/x
     kill -9 "$(cat data/lock)"
     echo "$(cat <&3)" "$(grep ^restarts: mnt/.fs/status)" "$(grep -c " $PWD/mnt " /proc/self/mountinfo)"
-    exec 3<&-' "$(echo "${MOUNT_ENV-}" | sed "s|$BUILDDIR/tests/mount|$work/user|")")" "1 restarts: 1 1"
+    exec 3<&-' "$(echo "$MOUNT_ENV" | sed "s|$BUILDDIR/tests/mount|$work/user|")")" "1 restarts: 1 1"
 silent "umount" "$program" umount "$web"
 finish

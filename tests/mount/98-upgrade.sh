@@ -44,7 +44,7 @@ if [ "$(field restart)" = on ]; then
 fi
 
 say "deleted files that are open"
-ends 0 python3 "$SRCDIR/tests/mount/deleted.py" "$next" "$mnt"
+ends 0 python3 -B "$SRCDIR/tests/mount/deleted.py" "$next" "$mnt"
 is "what they leave" "$(ls "$mnt")$(ls "$mnt/.fs/conflicts")$(find "$data" -name open-files)" file
 
 say "a lock still spares a rewrite that began before it"

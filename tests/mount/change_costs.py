@@ -11,6 +11,8 @@ import sqlite3
 import sys
 from typing import Callable
 
+import shared_maps
+
 KIB, MIB, GIB = 2**10, 2**20, 2**30
 APPEND_COST_MAX = 16 * KIB
 ENTRIES_MAX = 1.1  # a member writes a few entries of its own
@@ -114,7 +116,8 @@ def commit_rows(mount: str, journal: str, count: int) -> bool:
 def main() -> None:
     mount, count = sys.argv[1], int(sys.argv[2])
     failed = [name for name in sys.argv[3:] or FILES if not change_file(mount, name, count)]
-    failed += [mode for mode in ("delete", "wal") if not commit_rows(mount, mode, count // 4)]
+    journals = ["delete", "wal"] if shared_maps.are_possible(mount) else ["delete"]
+    failed += [mode for mode in journals if not commit_rows(mount, mode, count // 4)]
     if failed:
         sys.exit(f"too expensive, or wrong content: {', '.join(failed)}")
 

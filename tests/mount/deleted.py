@@ -6,6 +6,8 @@ import subprocess
 import sys
 import tempfile
 
+import shared_maps
+
 program, mount = sys.argv[1:]
 os.chdir(mount)
 MIB = 1 << 20
@@ -73,12 +75,14 @@ temporary = tempfile.TemporaryFile(dir=".")
 mapped = temporary.fileno()
 wanted[mapped] = bytearray()
 write(mapped, 0, 3 * 4096)
-memory = mmap.mmap(mapped, 0)
+memory = mmap.mmap(mapped, 0) if shared_maps.are_possible(mount) else None
 
 for step in range(3):
-    memory[step] = wanted[mapped][step] = step
+    if memory:
+        memory[step] = wanted[mapped][step] = step
     run("upgrade")
-    memory.flush()
+    if memory:
+        memory.flush()
     compare(f"after upgrade {step}")
     assert os.fstat(small).st_mode & 0o777 == 0o604
     for file in never_saved, uploaded, small, large:
@@ -87,7 +91,8 @@ for step in range(3):
     compact()
     compare(f"after compaction {step}")
 
-memory.close()
+if memory:
+    memory.close()
 temporary.close()
 for file in wanted.keys() - {mapped}:
     os.close(file)

@@ -336,17 +336,29 @@ def watch_on_replaced_link() -> None:
     first.take_until("attrib")
 
 
+def ends_watches_of_open_files() -> bool:
+    """Tests on a local disk whether the kernel sends delete_self when a file loses its last hard
+    link, although it is still open by another name. Newer kernels wait for the close."""
+    with tempfile.TemporaryDirectory() as folder, open(f"{folder}/first", "wb"):
+        watch = Watch(f"{folder}/first")
+        sh("ln first second; rm first second", Path(folder))
+        return "delete_self" in watch.take()
+
+
 def replaced_link_loses_last_name() -> None:
     """The mount finds out that the file is gone before it has reported the loss of a link."""
     folder = Watch(".")
     elsewhere("ln conf old; mkdir linked")
     folder.take_until("create linked")
     watch, fd = Watch("conf"), os.open("conf", os.O_PATH)
+    links = None
     with backlog():
         elsewhere("echo new >new; mv new conf; rm old")
-        with suppress(OSError):
-            os.fstat(fd)
-    watch.take_until("attrib")
+        with suppress(OSError):  # ESTALE, unless the kernel repeats the request
+            links = os.fstat(fd).st_nlink
+    # Such a kernel ends the watch as soon as it knows; see "inotify" in concordfs(7).
+    if links != 0 or not ends_watches_of_open_files():
+        watch.take_until("attrib")
     os.close(fd)
     watch.take_until("delete_self")
 

@@ -16,6 +16,7 @@
 #   revision                the mount's revision
 #   status_of WORD          the number behind that word in the mount's status
 #   mount_image KIND        a new filesystem in $work/image, at $work/disk; fails if this host cannot
+#   has_shared_maps DIR     tests whether the kernel allows shared mappings on the mount at DIR
 #   keep_and_die TEXT       like die, and keeps $work
 #
 # The test ends with "finish", which also stops the mount.
@@ -46,6 +47,10 @@ mount_image() {
     { "mkfs.$1" -q "$work/image" && mount -o loop "$work/image" "$work/disk"; } >/dev/null 2>&1 && return
     figure "$1: cannot be made here"
     return 1
+}
+has_shared_maps() {
+    can_map=$(python3 "$SRCDIR/tests/mount/shared_maps.py" "$1") || die "the probe for shared mappings"
+    [ "$can_map" = yes ] || { say "this kernel has no shared mappings" && return 1; }
 }
 
 need_fuse

@@ -1,6 +1,8 @@
 /* Preloaded into a daemon: like Linux 6.1, the kernel cannot mount beneath another mount, resend
- * requests, or expire a name without dropping it. The daemon is killed as soon as it has read a
- * LOOKUP of FATAL_NAME. */
+ * requests, expire a name without dropping it, or make a shared mapping of a file with direct_io.
+ * The daemon is killed as soon as it has read a LOOKUP of FATAL_NAME.
+ *
+ * tests/older preloads it into all programs of a test. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <linux/fuse.h>
@@ -22,17 +24,29 @@
 #define FATAL_NAME "killed-after-this-read"
 #define MINOR_VERSION 37  /* of the FUSE protocol in Linux 6.1 */
 #define ENTRY_FLAGS_AT 28 /* in the notification INVAL_ENTRY, counted with its header */
+#define FLAG2_ALLOW_MMAP 0x10U
 #define FLAG2_HAS_RESEND 0x80U
+#define REPLY_FLAGS2_AT 32 /* in struct fuse_init_out */
+
+/* The descriptor and the number of an INIT that has no response yet. */
+static _Thread_local int init_fd = -1;
+static _Thread_local uint64_t init_unique;
+
+static void clear_flags(char *place, uint32_t unwanted)
+{
+    uint32_t flags;
+    memcpy(&flags, place, sizeof(flags));
+    flags &= ~unwanted;
+    memcpy(place, &flags, sizeof(flags));
+}
 
 /* Edits the INIT request, so that the kernel seems older. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
 ssize_t read(int fd, void *data, size_t size)
 {
     struct fuse_in_header header;
-    uint32_t flags;
-    char *place = (char *)data + sizeof(header) + INIT_FLAGS2_AT;
     ssize_t got = syscall(SYS_read, (long)fd, data, size, 0L, 0L, 0L);
-    if (got < (ssize_t)(sizeof(header) + INIT_FLAGS2_AT + sizeof(flags)))
+    if (got < (ssize_t)(sizeof(header) + INIT_FLAGS2_AT + sizeof(uint32_t)))
         return got;
     memcpy(&header, data, sizeof(header));
     if (header.opcode == FUSE_LOOKUP && header.len == got &&
@@ -40,12 +54,32 @@ ssize_t read(int fd, void *data, size_t size)
         raise(SIGKILL);
     if (header.opcode != FUSE_INIT || header.len != got)
         return got;
-    memcpy(&flags, place, sizeof(flags));
-    flags &= ~FLAG2_HAS_RESEND;
-    memcpy(place, &flags, sizeof(flags));
+    clear_flags((char *)data + sizeof(header) + INIT_FLAGS2_AT,
+                FLAG2_ALLOW_MMAP | FLAG2_HAS_RESEND);
     memcpy((char *)data + sizeof(header) + INIT_MINOR_AT, &(uint32_t){MINOR_VERSION},
            sizeof(uint32_t));
+    init_fd = fd;
+    init_unique = header.unique;
     return got;
+}
+
+/* Edits the response to INIT, because the kernel accepts a flag even if it has not offered it. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+ssize_t write(int fd, const void *data, size_t size)
+{
+    struct {
+        struct fuse_out_header header;
+        char body[sizeof(struct fuse_init_out)];
+    } reply;
+    if (fd == init_fd && size == sizeof(reply)) {
+        memcpy(&reply, data, size);
+        if (reply.header.unique == init_unique) {
+            clear_flags(reply.body + REPLY_FLAGS2_AT, FLAG2_ALLOW_MMAP);
+            data = &reply;
+            init_fd = -1;
+        }
+    }
+    return syscall(SYS_write, (long)fd, data, size, 0L, 0L, 0L);
 }
 
 /* Clears the flags of each INVAL_ENTRY, so that the name is dropped instead of expired. */
@@ -60,11 +94,19 @@ ssize_t writev(int fd, const struct iovec *parts, int count)
     return syscall(SYS_writev, (long)fd, parts, (long)count, 0L, 0L, 0L);
 }
 
+static long (*real_syscall)(long, ...);
+
+/* Runs at the start, because a signal handler may write, but must not call dlsym. */
+__attribute__((constructor)) static void find_real_syscall(void)
+{
+    void *found = dlsym(RTLD_NEXT, "syscall");
+    memcpy(&real_syscall, &found, sizeof real_syscall);
+}
+
 long syscall(long number, ...)
 {
-    long (*real)(long, ...);
-    void *found = dlsym(RTLD_NEXT, "syscall");
-    memcpy(&real, &found, sizeof real);
+    if (!real_syscall) /* the constructor of another library calls this */
+        find_real_syscall();
     long arguments[6];
     va_list list;
     va_start(list, number);
@@ -75,8 +117,8 @@ long syscall(long number, ...)
         errno = EINVAL;
         return -1;
     }
-    return real(number, arguments[0], arguments[1], arguments[2], arguments[3], arguments[4],
-                arguments[5]);
+    return real_syscall(number, arguments[0], arguments[1], arguments[2], arguments[3],
+                        arguments[4], arguments[5]);
 }
 
 /* Unmount. With DETACHED_BEFORE set, another process has just done each lazy unmount. */

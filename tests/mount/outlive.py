@@ -59,7 +59,7 @@ def main() -> int:
         if "readers" in names:
             outlive_readers.start(loads, root, bind, "locks" in names)
         if "writers" in names:
-            outlive_writers.start(loads)
+            outlive_writers.start(loads, root)
         loads.wait_for_progress()
         killed = starting = 0
         for number in range(count):

@@ -8,7 +8,9 @@ import os
 import sqlite3
 from collections import Counter
 from collections.abc import Callable
+from pathlib import Path
 
+import shared_maps
 from outlive_load import Loads
 
 PARTS = 4
@@ -139,7 +141,7 @@ def commit(loads: Loads, journal: str) -> None:
     assert acknowledged <= set(counts), f"lost: {acknowledged - set(counts)}"
 
 
-def start(loads: Loads) -> None:
+def start(loads: Loads, root: Path) -> None:
     loads.start(rewrite, 10, False)
     loads.start(rewrite, 10, True)
     loads.start(rewrite, 50_000, False)
@@ -147,4 +149,5 @@ def start(loads: Loads) -> None:
     loads.start(append, True)
     loads.start(change_names)
     loads.start(commit, "delete")
-    loads.start(commit, "wal")
+    if shared_maps.are_possible(root):
+        loads.start(commit, "wal")

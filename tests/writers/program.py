@@ -158,6 +158,22 @@ def numbered(program: Program) -> Program:
     return number(program)
 
 
+def without_mapped_writes(step: Step) -> Step:
+    return step._replace(op="pwrite" if step.op == "store" else step.op,
+                         words=("fsync",) if str(step) == "save msync" else step.words,
+                         children=tuple(map(without_mapped_writes, step.children)))
+
+
+def without_maps(program: Program) -> Program:
+    """Replace each use of a shared map by a read or write, and remove the steps "mapped"."""
+    def read_sized(step: Step) -> Step:
+        return step._replace(words=tuple("sized" if word == "map" else word for word in step.words),
+                             children=tuple(map(read_sized, step.children)))
+
+    return numbered(tuple(read_sized(without_mapped_writes(step))
+                          for step in without_ops(program, frozenset(["mapped"]))))
+
+
 def format_lines(steps: Program) -> Iterator[str]:
     for step in steps:
         yield str(step)

@@ -6,7 +6,7 @@ import itertools
 from differ.rights import NO_PTRACE, PID_NAMESPACE
 
 from .orphans import lines_beside_orphans
-from .program import Program, Step, walk, without_ops
+from .program import Program, Step, walk, without_mapped_writes, without_ops
 from .rules import KILLS, STRANGERS, ops, variant
 
 DUPLICATING_FORMS = ("fd3", "moved", "both", "twice")
@@ -73,12 +73,6 @@ def with_one_open(steps: Program) -> Program:
     return tuple(map(convert, steps))
 
 
-def without_maps(step: Step) -> Step:
-    return step._replace(op="pwrite" if step.op == "store" else step.op,
-                         words=("fsync",) if str(step) == "save msync" else step.words,
-                         children=tuple(map(without_maps, step.children)))
-
-
 def may_get_other_size(writer: Step, program: Program) -> bool:
     """Tell whether the fstat before a map may describe a reader or another rewrite."""
     has_reader = any(step.op == "open" for step in walk(program))
@@ -90,7 +84,7 @@ def adapt(program: Program, sight: Sight) -> Program:
     """Leave out the steps whose result a limit leaves open."""
     if sight == Sight.BLIND:
         program = with_one_open(without_ops(program, ops("add")))
-        return tuple(without_maps(step) if may_get_other_size(step, program) else step
+        return tuple(without_mapped_writes(step) if may_get_other_size(step, program) else step
                      for step in program)
     return without_waits(program, {line for step in program
                                    for line in doubtful_lines(sight, step)})
