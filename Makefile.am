@@ -27,7 +27,7 @@ AM_TESTS_ENVIRONMENT = \
 	SRCDIR='$(abs_top_srcdir)'; BUILDDIR='$(abs_top_builddir)'; export SRCDIR BUILDDIR; \
 	export CONCORDFS_TEST_SMALL_SEGMENTS=yes CONCORDFS_TEST_VALIDATE=yes;
 TEST_EXTENSIONS = .sh
-LOG_COMPILER = $(top_srcdir)/tests/timed setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network
+LOG_COMPILER = $(top_srcdir)/tests/timed setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network $(TEST_WRAPPER)
 SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)
 
 # Compiles through ccache where it is installed and can write its cache. "make CCACHE=" turns it off. With another user's

@@ -20,13 +20,14 @@ AC_OUTPUT
 END
 cat >Makefile.am <<'END'
 TESTS = busy unit other
-LOG_COMPILER = $(SHELL)
+LOG_COMPILER = $(TEST_WRAPPER) $(SHELL)
 generated-sources:
 busy.built unit.built other.built: ; touch $@
 list-targets: ; @echo $(TESTS:=.built)
 list-quick-tests list-unit-tests: ; @echo unit
 list-busy-tests: ; @echo busy
 list-other-tests: ; @echo other
+list-mapping-tests: ; @echo busy
 END
 touch busy unit
 echo false >other
@@ -56,6 +57,15 @@ holds "the error" "$(cat "$work/err")" 'no test has "bussy" in its path'
 ends 2 contrib/check --quik
 ends 2 contrib/check --quick unit
 check_ends 1 "2 passed, 1 failed" build
+
+say "--older runs the tests that map files, or the named ones, through tests/older"
+mkdir tests
+# shellcheck disable=SC2016
+printf '#!/bin/sh\necho "${2##*/}" >>wrapped\n' | install /dev/stdin tests/older
+check_ends 0 "1 passed, 0 failed" build --older
+check_ends 0 "1 passed, 0 failed" build --older other
+is "the wrapped tests" "$(xargs <build/wrapped)" "busy other"
+ends 2 contrib/check --older --quick
 
 say "it shows the end of each daemon's log"
 # shellcheck disable=SC2016

@@ -1,7 +1,7 @@
 # Tests. Each unit test links just the libraries its folder may use, so that a forbidden call does
 # not link.
 noinst_HEADERS += tests/test.h
-EXTRA_DIST += tests/isolate tests/timed tests/lib.sh tests/openssl.cnf
+EXTRA_DIST += tests/isolate tests/timed tests/older tests/mapping-tests tests/lib.sh tests/openssl.cnf
 
 UNIT =
 check_PROGRAMS += $(UNIT)
@@ -49,7 +49,8 @@ AM_MAKEFLAGS = $(if $(NAMED_TESTS),$(strip $(call must_exist,$(TESTS))) \
 	check_LIBRARIES= check_PROGRAMS='$(call programs_of,$(TESTS))')
 
 # For contrib/check: the tests of each queue, and the targets that TESTS needs once the sources are generated.
-.PHONY: generated-sources check-programs list-targets list-quick-tests list-busy-tests list-unit-tests list-other-tests
+.PHONY: generated-sources check-programs list-targets list-quick-tests list-busy-tests list-unit-tests list-other-tests \
+	list-mapping-tests
 generated-sources: config.h $(BUILT_SOURCES)
 check-programs: $(check_PROGRAMS) $(check_DATA)
 list-targets:
@@ -62,6 +63,8 @@ list-unit-tests:
 	@echo $(DAEMONLESS_TESTS) $(filter-out $(SCRIPT_TESTS),$(TESTS))
 list-other-tests:
 	@echo $(LONG_TESTS) $(SHORT_TESTS)
+list-mapping-tests:
+	@$(srcdir)/tests/mapping-tests $(SCRIPT_TESTS)
 
 # Lists the last run of each test, by CPU time.
 .PHONY: durations

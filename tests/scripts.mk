@@ -204,6 +204,7 @@ SHORT_TESTS = \
 	tests/mount/log-rotation.sh \
 	tests/mount/pruning.sh \
 	tests/portable/overrides \
+	tests/portable/writers \
 	tests/script/advice-hosts \
 	tests/script/client-owner \
 	tests/script/completion \

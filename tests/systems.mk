@@ -9,6 +9,13 @@ systemd-check: concordfs$(EXEEXT)
 selinux-check: concordfs$(EXEEXT)
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/systemd/selinux
 
+# The suite on the kernel of a Debian release, under qemu. tests/kernel/README.md has the variables.
+EXTRA_DIST += tests/kernel
+KERNEL = bookworm
+.PHONY: kernel-check
+kernel-check: all $(check_PROGRAMS) $(check_DATA)
+	@echo $(TESTS) | BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/kernel/check $(KERNEL) $(PARTS)
+
 # The program on other systems. Not part of "make check": it needs root, and downloads Debian's packages once.
 EXTRA_DIST += tests/portable tests/run-parts
 .PHONY: portable-check
