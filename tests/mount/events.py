@@ -400,9 +400,12 @@ def end_beside_reader() -> None:
                 elsewhere("echo new >new; mv new conf")
                 watch.take()
                 expect("links", os.fstat(reader.fileno()).st_nlink, 0)
-            watch.take_until("attrib")
+            has_ended = "delete_self" in watch.take_until("attrib")
             expect("links after the event", os.fstat(reader.fileno()).st_nlink, 0)
-        watch.take_until("delete_self")
+        if has_ended:
+            expect("the kernel ends watches before the close", ends_watches_of_open_files(), True)
+        else:
+            watch.take_until("delete_self")
 
 
 def watch_follows_into_unknown_folder() -> None:
