@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <unistd.h>
 
 #include "fs/tree/descriptors.h"
 #include "proto/base/check.h"
 
 #define TEXT_SIZE 256 /* of /proc/THREAD/syscall */
+#define PAUSE_US 50
+#define PAUSES_MAX 20
 
 /* Calls that change something whatever their arguments are. Newer architectures lack those without
  * "at". */
@@ -147,11 +150,19 @@ struct intent_call intent_call_of(pid_t thread)
     return (struct intent_call){kind, has_descriptor ? (int)call.arguments[0] : -1};
 }
 
+/* The thread's request has woken ours, which may have taken its core before it began to wait. */
 static enum proc_answer check_call(pid_t thread, bool (*matches)(const char *text))
 {
     char text[TEXT_SIZE];
-    enum proc_answer answer = proc_read(thread, "syscall", text, sizeof(text));
-    return answer == PROC_YES ? proc_answer_of(matches(text)) : answer;
+    for (int pauses = 0; pauses < PAUSES_MAX; pauses++) {
+        enum proc_answer answer = proc_read(thread, "syscall", text, sizeof(text));
+        if (answer != PROC_YES)
+            return answer;
+        if (!is_running(text))
+            return proc_answer_of(matches(text));
+        usleep(PAUSE_US);
+    }
+    return PROC_UNKNOWN;
 }
 
 static bool opens(const char *text)
@@ -173,9 +184,5 @@ enum proc_answer intent_is_open(pid_t thread)
 
 enum proc_answer intent_is_rename(pid_t thread)
 {
-    char text[TEXT_SIZE];
-    enum proc_answer answer = proc_read(thread, "syscall", text, sizeof(text));
-    if (answer != PROC_YES)
-        return answer;
-    return is_running(text) ? PROC_UNKNOWN : proc_answer_of(intent_renames(text));
+    return check_call(thread, intent_renames);
 }

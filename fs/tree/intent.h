@@ -5,7 +5,9 @@
  * modification itself would, and with ETIMEDOUT for a reading call. Nor does OPEN show O_TRUNC, or
  * GETATTR the descriptor of an fstat(2).
  *
- * Reading the call needs the right to trace the thread. Without it, see walks.h.
+ * Reading the call needs the right to trace the thread. Without it, see walks.h. It also needs
+ * a thread that has begun to wait: the functions intent_is_* pause for that, and return UNKNOWN
+ * after about 2 ms.
  */
 #ifndef FS_INTENT_H
 #define FS_INTENT_H
@@ -41,7 +43,7 @@ struct intent_call intent_call_of(pid_t thread);
 /* Checks whether thread is in an open(2). */
 enum proc_answer intent_is_open(pid_t thread);
 
-/* Checks whether thread is in a rename(2). UNKNOWN also if it has not begun to wait yet. */
+/* Checks whether thread is in a rename(2). */
 enum proc_answer intent_is_rename(pid_t thread);
 
 /* For tests: intent_is_change and intent_is_rename, by the text of /proc/TID/syscall. */

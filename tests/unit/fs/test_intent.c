@@ -2,11 +2,15 @@
 #include "tests/test.h"
 
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "fs/tree/intent.h"
+#include "proto/base/check.h"
 
 /* Returns true if the system call number with these arguments is meant to change something. The
  * text imitates /proc/PID/syscall, where 0xffffff9c is AT_FDCWD; 0x7fff stands for any pointer. */
@@ -62,12 +66,37 @@ static void test_other_texts(void **state)
     assert_false(intent_is_change((pid_t)syscall(SYS_gettid))); /* it reads */
 }
 
+static void test_running_thread(void **state)
+{
+    (void)state;
+    atomic_int *steps =
+        mmap(NULL, sizeof(*steps), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    assert_true(steps != MAP_FAILED);
+    pid_t child = fork();
+    assert_true(child >= 0);
+    if (child == 0) {
+        for (atomic_store(steps, 1); atomic_load(steps) == 1;)
+            continue;
+        _exit(0);
+    }
+    while (atomic_load(steps) == 0)
+        usleep(1000);
+    enum proc_answer answers[] = {intent_is_change(child), intent_is_open(child),
+                                  intent_is_rename(child)};
+    atomic_store(steps, 2);
+    assert_int_equal(waitpid(child, NULL, 0), child);
+    munmap(steps, sizeof(*steps));
+    for (size_t i = 0; i < ARRAY_COUNT(answers); i++)
+        assert_int_equal(answers[i], PROC_UNKNOWN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_calls),
         cmocka_unit_test(test_renames),
         cmocka_unit_test(test_other_texts),
+        cmocka_unit_test(test_running_thread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
