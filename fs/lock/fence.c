@@ -123,7 +123,7 @@ static bool is_orphan(struct fs *fs, pid_t thread, const struct node *folder, st
             return false;
     }
     /* Refusing in doubt would keep a backup tool from ever writing such a name. */
-    return process_has_detached(thread, stem) == PROC_YES;
+    return process_has_detached(thread, stem, fs->device) == PROC_YES;
 }
 
 /* Returns true if no other host can change this range of node under a lock of its own: this host

@@ -260,7 +260,7 @@ static pid_t system_parent_of(struct process_door *door, pid_t group)
 }
 
 /* Reads the fdinfo, because a stat of the descriptor would be a request to ourselves. */
-static enum proc_answer is_detached(pid_t id, int number)
+static enum proc_answer is_detached(pid_t id, int number, dev_t device)
 {
     char name[32], text[4096];
     snprintf(name, sizeof(name), "fdinfo/%d", number);
@@ -271,7 +271,7 @@ static enum proc_answer is_detached(pid_t id, int number)
     if (!mount || !mount_table_take_file(mount_table_open(id), &table))
         return PROC_UNKNOWN;
     const struct mount_entry *entry = mount_table_find_id(&table, strtoull(mount, NULL, 10));
-    bool is_gone = !entry || mount_table_is_replaced(&table, entry);
+    bool is_gone = !entry || mount_table_is_replaced(&table, entry, device);
     mount_table_release(&table);
     return proc_answer_of(is_gone);
 }
@@ -279,6 +279,7 @@ static enum proc_answer is_detached(pid_t id, int number)
 struct detached_search {
     pid_t thread;
     struct bytes name;
+    dev_t device;
     enum proc_answer answer;
 };
 
@@ -291,14 +292,14 @@ static void check_detached(void *context, int number, const char *target)
     const char *base = slash + 1, *mark = strstr(base, " (deleted)");
     if (!bytes_equal(bytes_of(base, mark ? (size_t)(mark - base) : strlen(base)), search->name))
         return;
-    enum proc_answer answer = is_detached(search->thread, number);
+    enum proc_answer answer = is_detached(search->thread, number, search->device);
     if (answer != PROC_NO)
         search->answer = answer;
 }
 
-enum proc_answer process_has_detached(pid_t thread, struct bytes name)
+enum proc_answer process_has_detached(pid_t thread, struct bytes name, dev_t device)
 {
-    struct detached_search search = {thread, name, PROC_NO};
+    struct detached_search search = {thread, name, device, PROC_NO};
     enum proc_answer listed = proc_each_descriptor(thread, check_detached, &search);
     return listed == PROC_UNKNOWN && search.answer == PROC_NO ? PROC_UNKNOWN : search.answer;
 }

@@ -58,8 +58,8 @@ uint64_t process_start(pid_t group);
 bool process_is_stuck(pid_t group, uint64_t start);
 
 /* Whether the thread has a descriptor of a file with this name on a mount that was detached, as that of a dead daemon is.
- * Before Linux 6.5 that one stays below the new mount, which counts too. Reads /proc. */
-enum proc_answer process_has_detached(pid_t thread, struct bytes name);
+ * Before Linux 6.5 that one stays below the new mount, that of device, which counts too. Reads /proc. */
+enum proc_answer process_has_detached(pid_t thread, struct bytes name, dev_t device);
 #define PROCESS_COMMAND_SIZE 17
 /* The name of its command, with "?" for control characters; "?" when it is gone. */
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE]);

@@ -153,10 +153,11 @@ const struct mount_entry *mount_table_find(const struct mount_table *table, cons
     return found;
 }
 
-bool mount_table_is_replaced(const struct mount_table *table, const struct mount_entry *entry)
+bool mount_table_is_replaced(const struct mount_table *table, const struct mount_entry *entry,
+                             dev_t device)
 {
     const struct mount_entry *visible = mount_table_find(table, entry->mountpoint);
-    return entry->prefix && visible && visible->prefix && visible->device != entry->device;
+    return entry->prefix && entry->device != device && visible && visible->device == device;
 }
 
 bool mount_entry_is_our_root(const struct mount_entry *entry)

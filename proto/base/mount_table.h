@@ -47,8 +47,9 @@ void mount_table_release(struct mount_table *table);
  * links; it need not exist. */
 const struct mount_entry *mount_table_find(const struct mount_table *table, const char *path);
 const struct mount_entry *mount_table_find_id(const struct mount_table *table, uint64_t id);
-/* Returns true if entry is a concordfs filesystem, and its mount point now leads to another one. */
-bool mount_table_is_replaced(const struct mount_table *table, const struct mount_entry *entry);
+/* Returns true if entry is another concordfs filesystem, and its mount point leads to device. */
+bool mount_table_is_replaced(const struct mount_table *table, const struct mount_entry *entry,
+                             dev_t device);
 /* Returns true if entry is the root of a concordfs filesystem, and so has the folder .fs. */
 bool mount_entry_is_our_root(const struct mount_entry *entry);
 /* Returns a mount of device for which mount_entry_is_our_root holds, or NULL. */

@@ -127,8 +127,9 @@ static void test_replaced_mounts(void **state)
                                      "8 7 0:8 / /c rw - tmpfs none rw\n");
     assert_int_equal(table.count, 8);
     for (size_t i = 0; i < table.count; i++)
-        assert_int_equal(mount_table_is_replaced(&table, &table.entries[i]),
-                         table.entries[i].id == 2);
+        for (unsigned minor = 2; minor <= 7; minor++)
+            assert_int_equal(mount_table_is_replaced(&table, &table.entries[i], makedev(0, minor)),
+                             table.entries[i].id == 2 && minor == 3);
     mount_table_release(&table);
 }
 
