@@ -627,7 +627,7 @@ static void say_serving(struct mount *mount, const char *remark)
            "serving \"%s\", data in \"%s\"%s%s", mount->mountpoint, mount->daemon->data->name,
            after, remark ? remark : "");
     free(after);
-    if (role == HANDOVER_FIRST && mount->kernel->refuses_shared_maps)
+    if (role != HANDOVER_CRASH && mount->kernel->refuses_shared_maps)
         mount_say(mount, LOG_LEVEL_INFO, "shared mappings: " MOUNT_NO_SHARED_MAPS);
 }
 

@@ -123,7 +123,7 @@ ends 0 "$program" upgrade "$web"
 crash "$web"
 is "the client mount" "$(field "$web" upgrades) $(cat "$web/conf/x")" "1 1"
 for file in "$log" "$(field "$web" data)/log"; do
-    is "lines about mappings in $file, after all restarts" "$(grep -c 'concordfs: shared mappings: no' "$file")" 1
+    is "lines about mappings in $file, of the start and the upgrade" "$(grep -c 'concordfs: shared mappings: no' "$file")" 2
 done
 
 say "a mount that fusermount3 has made"
