@@ -64,13 +64,18 @@ before=$(revision)
 "$(compiled inotify)" "$work/events" "$work/ready" "$web" &
 watcher=$!
 until_true "the watcher" test -e "$work/ready"
+# A new watch can get events for earlier changes, but not after that of a later one.
+mkfifo "$app/marker"
+until_true "the event of the marker" grep -q "marker create" "$work/events"
+: >"$work/events"
+rm "$app/marker"
 echo two >"$app/file"
 mv "$app/unseen" "$app/folder"
 rm "$app/unseen-pipe"
 mv "$app/link" "$app/moved"
 until_true "inotify" grep -q "moved.*moved_to" "$work/events"
 grep -q "file.*modify" "$work/events" || wrong "no event of the file: $(cat "$work/events")"
-is "the types in events" "$(grep -c 'folder moved_to dir$\|unseen-pipe delete$' "$work/events")" 2
+is "the types in the events $(cat "$work/events")" "$(grep -c 'folder moved_to dir$\|unseen-pipe delete$' "$work/events")" 2
 kill "$watcher"
 caught_up "$web"
 same "$app" "$web"
