@@ -2,6 +2,7 @@
  * a kv in memory behind it. */
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -45,7 +46,7 @@ static char *read_back(int fd)
 /* Puts a file without a name in the place of a descriptor; *ret_saved brings it back. */
 static int redirect(int fd, int *ret_saved)
 {
-    int file = open("/tmp", O_TMPFILE | O_RDWR, 0600);
+    int file = memfd_create("redirected", 0);
     assert_true(file >= 0);
     *ret_saved = dup(fd);
     assert_int_equal(dup2(file, fd), fd);
