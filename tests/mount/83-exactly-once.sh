@@ -19,7 +19,7 @@ writers='' putter='' puts=$work/puts
 FLEET=$work/fleet
 CONCORDFS=$work/patient
 export FLEET CONCORDFS
-printf '#!/bin/sh\n[ "$1" != mount ] || { shift; set -- mount -o timeo=600s "$@"; }\nexec %s "$@"\n' \
+printf '#!/bin/sh\n[ "$1" != mount ] || { shift; set -- mount -o timeo=200s "$@"; }\nexec %s "$@"\n' \
     "'$program'" >"$CONCORDFS"
 chmod +x "$CONCORDFS"
 fleet() { sh "$SRCDIR/contrib/fleet" "$@" >>"$log" 2>&1 </dev/null || keep_and_die "contrib/fleet $*"; }

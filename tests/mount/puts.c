@@ -31,7 +31,7 @@ static enum err_code put(struct client *client, struct bytes key, int64_t number
     snprintf(value, sizeof value, "%" PRId64, number);
     struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = key, .value = bytes_of_text(value)}};
     struct socket_request request = {.kind = SOCKET_TXN, .txn = {.success = &op, .success_count = 1}};
-    client->timeout_ms = 600000;        /* the mount's timeo */
+    client->timeout_ms = 200000;        /* the mount's timeo */
     return client_call(client, &request, &response, err);
 }
 
