@@ -59,6 +59,16 @@ int cmd_usage(const char *command, const char *format, ...)
     return CMD_USAGE;
 }
 
+void cmd_warn(const char *command, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    char *text = mem_xvformat(format, arguments);
+    va_end(arguments);
+    terminal_print_line(stderr, "concordfs %s: warning: %s", command, text);
+    free(text);
+}
+
 int cmd_parse_keys(const char *command, struct cmd_keys keys, int count, char **words,
                    struct bytes *ret_key, struct buf *ret_end)
 {

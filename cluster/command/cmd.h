@@ -75,6 +75,8 @@ struct command {
     int operands_max;       /* more are refused */
     bool takes_place;       /* an operand is the same as --data */
     bool takes_command;     /* the operands after the first are a command line, also without "--" */
+    bool
+        always_logs_in; /* it uses etcd's API even with the local member, so --user counts without --endpoints */
     struct cmd_actions actions;
     const char *unknown_action;     /* begins the error message; NULL: "unknown action" */
     /* Runs in place of options_parse, and calls it; may be NULL. After a failure, state owns nothing. */
@@ -113,11 +115,14 @@ const char *cmd_failure_hint(void);
 void cmd_print_failure(const char *command, const char *text, const char *note);
 /* Prints "concordfs COMMAND: TEXT" and where help is; returns CMD_USAGE. */
 int cmd_usage(const char *command, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Prints "concordfs COMMAND: warning: TEXT" on stderr. */
+void cmd_warn(const char *command, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* KEY and END, or KEY and one option that stands for an END, as a range; get and del have them.
  * ret_key borrows from the words. CMD_USAGE with a sentence when they do not go together. */
 struct cmd_keys {
     bool is_prefix, is_from_key;
 };
+#define CMD_ALL_KEYS "an empty KEY means all keys; for all files, write --prefix /"
 int cmd_parse_keys(const char *command, struct cmd_keys keys, int count, char **words,
                    struct bytes *ret_key, struct buf *ret_end);
 /* A whole decimal number in [minimum, maximum], without sign, blanks or anything after it. */

@@ -189,7 +189,8 @@ static int open_paths(struct log_command *command)
     bool has_several = invocation->word_count > 1;
     int status = check_paths(invocation);
     if (status == CMD_OK)
-        status = operands_reduce_paths(invocation, invocation->words, &invocation->word_count);
+        status =
+            operands_reduce_paths(invocation, invocation->words, &invocation->word_count, NULL);
     int count = has_several ? invocation->word_count : 1;
     struct history_scope *scopes =
         ARENA_NEW_ARRAY(&command->arena, struct history_scope, (size_t)count);

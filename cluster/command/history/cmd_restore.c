@@ -365,7 +365,9 @@ static int run(struct restore_command *command)
     if (status == CMD_OK && !command->is_dry_run)
         status = path_slips_confirm(invocation, invocation->words + 1, count);
     if (status == CMD_OK)
-        status = operands_reduce_paths(invocation, invocation->words + 1, &count);
+        status = operands_reduce_paths(
+            invocation, invocation->words + 1, &count,
+            "its whole folder is restored; to restore less, name only those files");
     return status == CMD_OK ? restore_paths(command, invocation->words + 1, count) : status;
 }
 

@@ -151,7 +151,9 @@ static int open_arguments(struct undo_command *command)
     if (status == CMD_OK && !command->is_dry_run)
         status = path_slips_confirm(invocation, paths, count);
     if (status == CMD_OK)
-        status = operands_reduce_paths(invocation, paths, &count);
+        status =
+            operands_reduce_paths(invocation, paths, &count,
+                                  "to select a revision, write only its number, before the paths");
     if (status != CMD_OK)
         return status;
     undo->scope_count = count ? (size_t)count : 1;

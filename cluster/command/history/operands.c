@@ -128,7 +128,19 @@ static bool is_covered(const struct history_scope *scopes, int count, int index)
     return false;
 }
 
-int operands_reduce_paths(struct invocation *invocation, char **paths, int *count)
+/* The word may be a revision or an exception in the syntax of another program. */
+static void warn_if_unknown(struct invocation *invocation, const char *word, const char *advice)
+{
+    struct stat ignored;
+    if ((invocation->data || lstat(word, &ignored) != 0) &&
+        !operands_is_known_path(invocation, word))
+        cmd_warn(invocation->command,
+                 "\"%s\" is ignored, because it is not a file or folder, now or in the history; %s",
+                 word, advice);
+}
+
+int operands_reduce_paths(struct invocation *invocation, char **paths, int *count,
+                          const char *advice)
 {
     if (*count < 2)
         return CMD_OK;
@@ -150,6 +162,8 @@ int operands_reduce_paths(struct invocation *invocation, char **paths, int *coun
     for (int i = 0; i < total && status == CMD_OK; i++)
         if (!is_covered(scopes, total, i))
             paths[(*count)++] = paths[i];
+        else if (advice)
+            warn_if_unknown(invocation, paths[i], advice);
     free(member);
     arena_release(&arena);
     return status;

@@ -21,8 +21,10 @@ int operands_find_when(struct invocation *invocation, bool *ret_has_when);
  * looks for a time of at least least_words words that begins at the index first. */
 int operands_check_quoted(struct invocation *invocation, int first, int least_words);
 
-/* Checks that all paths belong to one member, and removes those that another one contains. */
-int operands_reduce_paths(struct invocation *invocation, char **paths, int *count);
+/* Checks that all paths belong to one member, and removes those that another one contains. If
+ * one of those has never existed, it prints a warning that ends with advice, unless that is NULL. */
+int operands_reduce_paths(struct invocation *invocation, char **paths, int *count,
+                          const char *advice);
 /* Resolves text for the open path, which is one of several. *when is zeroed, or has the result for
  * an earlier path, which stays if it does not depend on the path. */
 int operands_resolve(struct invocation *invocation, const char *text,
