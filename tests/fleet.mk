@@ -73,6 +73,8 @@ warnings-check: concordfs tests/bench/bench_fleet
 	GENERATOR='$(abs_top_builddir)/tests/bench/bench_fleet' BUILDDIR='$(abs_top_builddir)' \
 	    $(abs_top_srcdir)/tests/script/host-warnings
 
+UNIT += tests/unit/fleet/test_exclusions
+tests_unit_fleet_test_exclusions_LDADD = $(CLUSTER_LDADD)
 UNIT += tests/unit/fleet/test_wait_timer
 tests_unit_fleet_test_wait_timer_LDADD = libcluster.a libbase.a $(CMOCKA_LIBS)
 

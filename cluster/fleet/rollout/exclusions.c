@@ -1,15 +1,59 @@
 #include "cluster/fleet/rollout/exclusions.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 
 #include "proto/layout.h"
 #include "proto/path_pattern.h"
+
+#define ANY_FOLDERS "**/"
+
+static const char *next_name(const char *path)
+{
+    const char *slash = strchr(path, '/');
+    return slash ? slash + 1 : NULL;
+}
+
+static bool first_name_matches(const char *glob, const char *path)
+{
+    char *wanted = bytes_to_text(bytes_of(glob, strcspn(glob, "/")));
+    char *name = bytes_to_text(bytes_of(path, strcspn(path, "/")));
+    bool matches = fnmatch(wanted, name, 0) == 0;
+    free(wanted);
+    free(name);
+    return matches;
+}
+
+/* Lets two stars before a slash stand for any number of folders. Only the last such place is tried
+ * again, so the comparisons are at most the product of both depths. This is not in path_pattern.h,
+ * because the sync clients of all releases must read their rules alike. */
+static bool matches_at_any_depth(const char *glob, const char *path)
+{
+    const char *retry_glob = NULL, *retry_path = NULL;
+    while (path) {
+        if (glob && strncmp(glob, ANY_FOLDERS, strlen(ANY_FOLDERS)) == 0) {
+            glob = retry_glob = next_name(glob);
+            retry_path = path;
+        } else if (glob && first_name_matches(glob, path)) {
+            glob = next_name(glob);
+            path = next_name(path);
+        } else if (retry_glob) {
+            glob = retry_glob;
+            path = retry_path = next_name(retry_path);
+        } else {
+            return false;
+        }
+    }
+    return !glob;
+}
 
 static bool pattern_matches(const char *text, const char *path, bool is_directory)
 {
     struct path_pattern pattern;
     path_pattern_init(&pattern, text);
     bool matches = path_pattern_matches(&pattern, path, is_directory);
+    if (!matches && (is_directory || !pattern.needs_folder) && strstr(pattern.glob, ANY_FOLDERS))
+        matches = matches_at_any_depth(pattern.glob, path);
     path_pattern_release(&pattern);
     return matches;
 }

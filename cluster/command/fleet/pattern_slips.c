@@ -1,0 +1,83 @@
+#include "cluster/command/fleet/pattern_slips.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/command/cmd.h"
+#include "proto/base/mem.h"
+
+static const char *skip_top(const char *path)
+{
+    while (path[0] == '/' || strncmp(path, "./", 2) == 0)
+        path++;
+    return path;
+}
+
+static bool has_entry(const char *folder, const char *name, size_t size)
+{
+    char *path = mem_xformat("%s/%.*s", folder, (int)size, name);
+    bool exists = access(path, F_OK) == 0;
+    free(path);
+    return exists;
+}
+
+/* Returns true if pattern begins with the folder top, and is not about a subfolder of that name. */
+static bool begins_with(const char *pattern, const char *top, const char *source,
+                        const char *target)
+{
+    pattern = skip_top(pattern);
+    top = skip_top(top);
+    size_t size = strlen(top);
+    while (size && top[size - 1] == '/')
+        size--;
+    return size && strncmp(pattern, top, size) == 0 && pattern[size] == '/' && pattern[size + 1] &&
+           (strstr(top, "..") || (!has_entry(source, top, size) && !has_entry(target, top, size)));
+}
+
+/* tar matches the whole of SOURCE, and rsync its last name. */
+static bool begins_with_source(const char *pattern, const char *source, const char *target)
+{
+    char *real = realpath(source, NULL);
+    bool begins = real && begins_with(pattern, real, source, target);
+    free(real);
+    for (const char *top = source; top && !begins; top = strchr(top + 1, '/'))
+        begins = begins_with(pattern, top, source, target);
+    return begins;
+}
+
+/* Without a slash, a pattern matches at any depth anyway. */
+static bool has_stars_within_name(const char *pattern)
+{
+    const char *slash = strchr(pattern, '/');
+    for (const char *at = pattern; slash && slash[1] && (at = strstr(at, "**")); at++)
+        if ((at > pattern && at[-1] != '/') || (at[2] && at[2] != '/'))
+            return true;
+    return false;
+}
+
+static const char *find_slip(const char *pattern, const char *source, const char *target)
+{
+    size_t size = strlen(pattern);
+    if (pattern[0] == '!' || strncmp(pattern, "+ ", 2) == 0)
+        return "makes no exception, and matches only a name that begins like that; narrow the "
+               "other patterns instead";
+    if (strncmp(pattern, "- ", 2) == 0)
+        return "matches only a name that begins with \"- \"; omit that part";
+    if (size > 1 && strchr(" \r", pattern[size - 1]) && pattern[size - 2] != '\\')
+        return "matches only a name that ends with a space or a carriage return; omit that";
+    if (has_stars_within_name(pattern))
+        return "has ** within a name, where it matches one level, like *; for all levels, make it "
+               "a name of its own, as in logs/**/*.log";
+    if (begins_with_source(pattern, source, target))
+        return "begins with SOURCE, and matches nothing, because patterns are relative to SOURCE; "
+               "omit that part";
+    return NULL;
+}
+
+void pattern_slips_warn(const char *pattern, const char *source, const char *target)
+{
+    const char *slip = find_slip(pattern, source, target);
+    if (slip)
+        cmd_warn("publish", "--exclude \"%s\" %s", pattern, slip);
+}
