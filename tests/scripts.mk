@@ -100,6 +100,7 @@ LONG_TESTS = \
 	tests/mount/94-requests.sh \
 	tests/portable/static \
 	tests/script/harmless-refusals \
+	tests/script/habits \
 	tests/script/history-undo \
 	tests/script/publish-guard \
 	tests/script/publish-join \

@@ -1,10 +1,12 @@
 /* Command lines that destroy something and may have been meant differently, such as a time without
- * a unit. They stay valid for scripts, and a person at a terminal has to confirm them.
+ * a unit. They stay valid for scripts. Add no question to a command line that a release has
+ * accepted without one: a script under "ssh -t" has a terminal too, and would hang.
  */
 #ifndef CLUSTER_COMMAND_AMBIGUITY_H
 #define CLUSTER_COMMAND_AMBIGUITY_H
 
 #include "proto/base/err.h"
+#include "proto/kv.h"
 
 /* Prints "concordfs COMMAND: warning: TEXT" on stderr. If the process is in the foreground, and
  * stdin and stderr are a terminal, also asks whether to continue. Call it before any change.
@@ -13,5 +15,10 @@
  * INVALID: the answer is not yes. */
 enum err_code ambiguity_confirm(const char *command, struct err *err, const char *format,
                                 ...) MUST_USE __attribute__((format(printf, 3, 4)));
+/* Warns if time is such as "6m", which backup programs read as months. On a terminal, it then waits
+ * a few seconds for Ctrl-C. */
+void ambiguity_warn_of_minutes(const char *command, const char *time);
+/* Warns if put sets a limit to 0, which for the timeouts of this program means no limit. */
+void ambiguity_warn_of_zero_limit(const char *command, const struct kv_put *put);
 
 #endif

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "cluster/command/ambiguity.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/revision_argument.h"
@@ -63,6 +64,7 @@ static int compact_at(struct client *client, const char *when, bool is_verbose)
     int status = revision_argument_resolve(client, "compact", when, NULL, REVISION_NUMBER, &found);
     if (status != CMD_OK)
         return status;
+    ambiguity_warn_of_minutes("compact", when);
     struct socket_request request = {.kind = SOCKET_COMPACT,
                                      .compact = {.revision = found.revision, .physical = true}};
     enum err_code code = client_call(client, &request, &response, &err);

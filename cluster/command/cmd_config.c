@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "cluster/command/ambiguity.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/pack.h"
@@ -295,6 +296,8 @@ static int set(struct config_command *command)
     struct value value = parse_value(command, command->setting, op.put.value);
     if (!code)
         code = check_history_is_kept(command, value);
+    if (!code && !command->is_forced)
+        ambiguity_warn_of_zero_limit("config", &op.put);
     return code ? cmd_fail_reading("config", code, &command->err) : change(command, &op, value);
 }
 

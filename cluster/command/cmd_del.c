@@ -241,7 +241,7 @@ static int del_run(struct del *del)
 static int confirm_all_keys(void)
 {
     struct err err = {0};
-    enum err_code code = ambiguity_confirm("del", &err, "an empty KEY means all keys; for all files, write --prefix /");
+    enum err_code code = ambiguity_confirm("del", &err, CMD_ALL_KEYS);
     return code ? cmd_fail("del", code, &err) : CMD_OK;
 }
 

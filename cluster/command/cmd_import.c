@@ -136,4 +136,5 @@ static int run(void *state, struct command_line *line)
 }
 
 COMMAND(import, CMD_GROUP_RECOVERY, "OPTION..", "make a new cluster from a running etcd", help,
-        options, run, CMD_DEFAULTS(struct import_command, .import.say = say));
+        options, run, CMD_DEFAULTS(struct import_command, .import.say = say),
+        .always_logs_in = true);

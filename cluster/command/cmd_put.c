@@ -1,6 +1,7 @@
 /* concordfs put: one value. */
 #include <errno.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/command/cmd_print.h"
@@ -86,6 +87,12 @@ static int put_arguments(struct put *put, int count, char **words)
     struct err err = {0};
     enum err_code code = put_read_input(&put->input, &err);
     put->value = buf_bytes(&put->input);
+    /* As in "put KEY $UNSET". An empty file that is redirected is meant. */
+    struct stat input;
+    if (code == ERR_OK && count == 1 && !put->value.size &&
+        !(fstat(STDIN_FILENO, &input) == 0 && S_ISREG(input.st_mode)))
+        cmd_warn("put", "VALUE is missing and standard input is empty, so the value becomes empty; "
+                        "if you mean that, write '' as VALUE");
     return code == ERR_OK ? CMD_OK : cmd_fail("put", code, &err);
 }
 
@@ -103,6 +110,7 @@ static enum err_code put_call(struct put *put, struct client *client,
     enum err_code code = setting_units_convert_put(&op.put, &arena, err);
     if (code == ERR_OK && setting_units_is_doubtful(&op.put, &seconds))
         code = ambiguity_confirm("put", err, SETTING_DOUBT, seconds);
+    ambiguity_warn_of_zero_limit("put", &op.put);
     if (code == ERR_OK)
         code = client_call(client, &request, response, err);
     arena_release(&arena);

@@ -186,4 +186,4 @@ static int txn_main(void *state, struct command_line *line)
 }
 
 COMMAND(txn, CMD_GROUP_KEYS, "< TXN", "run several operations atomically, if conditions hold", help,
-        options, txn_main, CMD_STATE(struct txn), .operands_max = INT_MAX);
+        options, txn_main, CMD_STATE(struct txn), .operands_max = INT_MAX, .always_logs_in = true);

@@ -458,4 +458,5 @@ static int watch_main(void *state, struct command_line *line)
 
 COMMAND(watch, CMD_GROUP_KEYS, "KEY [END] [-- COMMAND..]",
         "print changes, or run a command for each", help, options, watch_main,
-        CMD_STATE(struct watch), CMD_OPERANDS("KEY KEY FILE", INT_MAX), .parse = parse);
+        CMD_STATE(struct watch), CMD_OPERANDS("KEY KEY FILE", INT_MAX), .parse = parse,
+        .always_logs_in = true);

@@ -46,7 +46,7 @@ extern const struct option_row rpc_command_rows[];
 /* The fields of a struct command from run on, for an array of struct rpc_command_action. */
 #define RPC_COMMAND(array)                                                                         \
     rpc_command_run, CMD_DEFAULTS(struct rpc_command, .is_interactive = true), CMD_ACTIONS(array), \
-        .operands_max = INT_MAX
+        .operands_max = INT_MAX, .always_logs_in = true
 int rpc_command_run(void *state, struct command_line *line);
 
 /* ---- for actions ---- */

@@ -106,6 +106,16 @@ static const struct setting_info *find_numeric(struct bytes key)
     return setting && setting_info_unit(setting) ? setting : NULL;
 }
 
+const char *setting_units_find_zero_limit(const struct kv_put *put)
+{
+    const struct setting_info *setting = find_numeric(put->key);
+    uint64_t number;
+    bool is_maximum = setting && (setting->type == SETTING_BYTES || setting->type == SETTING_COUNT);
+    return is_maximum && setting_units_parse(setting->type, put->value, &number) && number == 0
+               ? setting->name
+               : NULL;
+}
+
 static bool has_setting(const struct kv_op *ops, size_t count)
 {
     for (size_t i = 0; i < count; i++)

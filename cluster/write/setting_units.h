@@ -24,6 +24,8 @@
 bool setting_units_is_doubtful(const struct kv_put *put, uint64_t *ret_seconds);
 /* Returns true if the stored value of a short history was typed with a unit. */
 bool setting_units_had_unit(struct bytes stored);
+/* Returns the name of the setting if put sets a maximum to 0; otherwise NULL. */
+const char *setting_units_find_zero_limit(const struct kv_put *put);
 
 /* Reads a time of whole seconds, as units_ms does; a number without a unit is seconds. */
 bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds);

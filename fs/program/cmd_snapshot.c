@@ -201,4 +201,4 @@ static int run(void *state, struct command_line *line)
 
 COMMAND(snapshot, CMD_GROUP_RECOVERY, "save|status|mount|restore",
         "save, check, mount or restore a backup", help, options, run, CMD_STATE(struct choices),
-        CMD_ACTIONS(actions), CMD_OPERANDS("FILE", INT_MAX));
+        CMD_ACTIONS(actions), CMD_OPERANDS("FILE", INT_MAX), .always_logs_in = true);

@@ -216,8 +216,18 @@ static bool take_u32(const char *text, int base, uint64_t max, void *to)
     return true;
 }
 
-static bool take_value(const struct option *option, const char *value, void *to)
+void mount_options_store_text(struct mount_options *options, const char **field, const char *value)
 {
+    for (size_t i = 0; *field && i < ARRAY_COUNT(options_table); i++)
+        if ((char *)options + options_table[i].offset == (char *)field)
+            options->is_replaced[i] |= strcmp(*field, value) != 0;
+    *field = value;
+}
+
+static bool take_value(struct mount_options *options, const struct option *option,
+                       const char *value)
+{
+    void *to = (char *)options + option->offset;
     if (option->kind == FLAG) {
         *(bool *)to = option->value;
         return !value;
@@ -231,7 +241,9 @@ static bool take_value(const struct option *option, const char *value, void *to)
     if (!value)
         return false;
     switch (option->kind) {
-    case TEXT: *(const char **)to = value; return true;
+    case TEXT:
+        mount_options_store_text(options, to, value);
+        return true;
     case LABEL: *(const char **)to = value; return !strpbrk(value, "\"\\");
     case NUMBER:
         return take_u32(value, 10, UINT32_MAX - 1, to) &&
@@ -297,7 +309,7 @@ static enum err_code take_option(struct mount_options *options, const struct opt
         options->no_suid = options->no_dev = false;
     if (!value && strcmp(option->name, "owner") == 0 && !options->is_of_sync_client)
         return ERR_OK;                          /* without a value, it is fstab's own word */
-    if (take_value(option, value, (char *)options + option->offset)) {
+    if (take_value(options, option, value)) {
         note_value(options, option, value);
         return ERR_OK;
     }
@@ -321,6 +333,13 @@ const char *mount_options_get(const struct mount_options *options, const char *n
     const struct option *option = option_find(name, strlen(name));
     CHECK(option);
     return options->values[option - options_table];
+}
+
+bool mount_options_is_replaced(const struct mount_options *options, const char *name)
+{
+    const struct option *option = option_find(name, strlen(name));
+    CHECK(option);
+    return options->is_replaced[option - options_table];
 }
 
 bool mount_options_decides(const struct mount_options *options, const char *name)

@@ -41,6 +41,7 @@ struct mount_options {
     const char *peer_certificate, *peer_key, *peer_authority;
     bool learner;
     bool is_named[MOUNT_OPTIONS_MAX];      /* for mount_options_names */
+    bool is_replaced[MOUNT_OPTIONS_MAX];   /* for mount_options_is_replaced */
     const char *values[MOUNT_OPTIONS_MAX]; /* for mount_options_get */
     const struct mount_options *as_given; /* before the mount has completed them; borrowed */
     char **texts; /* what the strings above point into; owned */
@@ -59,6 +60,10 @@ enum err_code mount_options_set(struct mount_options *options, const char *name,
 char *mount_options_keep(struct mount_options *options, char *text);
 /* Returns true if the option with that name was given. */
 bool mount_options_names(const struct mount_options *options, const char *name);
+/* Stores value in field, which is a text of options, and notes if it replaces another. */
+void mount_options_store_text(struct mount_options *options, const char **field, const char *value);
+/* Returns true if the text option with that name was given different values. */
+bool mount_options_is_replaced(const struct mount_options *options, const char *name);
 /* Returns the text that the option name was given, which is empty for a flag. Returns NULL if it
  * was not given, or if its opposite has followed. */
 const char *mount_options_get(const struct mount_options *options, const char *name);

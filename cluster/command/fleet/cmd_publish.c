@@ -19,6 +19,7 @@
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/patch.h"
 #include "cluster/command/fleet/advice_reader.h"
+#include "cluster/command/fleet/pattern_slips.h"
 #include "cluster/command/fleet/publish_limits.h"
 #include "cluster/command/fleet/publish_rules.h"
 #include "cluster/command/fleet/publish_upload.h"
@@ -108,7 +109,8 @@ static const struct option_row options[] = {
     {"timeout", 0, "TIME", "wait at most this long (default: 2m; 0: no limit)",
      OPTION_TIMEOUT(struct publish_command, wait.options.timeout_ms)},
     {"group", 0, "NAME", "wait only for the hosts of this group",
-     OPTION_TEXT(struct publish_command, wait.options.group)},
+     OPTION_TEXT(struct publish_command, wait.options.group),
+     .to_combine = "omit the option to wait for all hosts"},
     {"ignore-absent", 0, NULL, "do not wait for hosts that were offline before",
      OPTION_FLAG(struct publish_command, wait.options.ignores_absent)},
     {.help = "send this change to the hosts in steps, as \"concordfs rollout set\"",
@@ -206,6 +208,8 @@ static enum err_code open_source(struct publish_command *command, struct err *er
     const char *root = command->invocation.words[0];
     command->source.root = root;
     command->source.exclusions = &command->exclusions;
+    for (size_t i = 0; i < command->exclusions.count; i++)
+        pattern_slips_warn(command->exclusions.patterns[i], root, command->invocation.words[1]);
     if (overlaps(&command->invocation.location, root))
         return err_set(err, ERR_INVALID, "\"%s\" and \"%s\" overlap; neither may contain the other",
                        root, command->invocation.words[1]);

@@ -30,7 +30,8 @@ struct wait_command {
 static const struct option_row options[] = {
     {"group", 0, "GROUP",
      "only the hosts of this group; \"members\" are the members' own mounts that have --on-change",
-     OPTION_TEXT(struct wait_command, rollout.group)},
+     OPTION_TEXT(struct wait_command, rollout.group),
+     .to_combine = "run the command for each group, or omit the option for all hosts"},
     {"timeout", 0, "TIME",
      "give up after this time (default: 2m without progress of a rollout; 0: never)",
      OPTION_TIMEOUT(struct wait_command, rollout.timeout_ms)},
