@@ -13,6 +13,7 @@ libbase_a_SOURCES = \
 	proto/base/crc32c.c proto/base/crc32c.h \
 	proto/base/entry.h \
 	proto/base/err.c proto/base/err.h \
+	proto/base/file_io.c proto/base/file_io.h \
 	proto/base/hash.c proto/base/hash.h \
 	proto/base/hash_table.h \
 	proto/base/heap.c proto/base/heap.h \
@@ -27,6 +28,7 @@ libbase_a_SOURCES = \
 	proto/base/proc.c proto/base/proc.h proto/base/proc_self.c proto/base/proc_self.h \
 	proto/base/watcher.c proto/base/watcher.h \
 	proto/base/rand.c proto/base/rand.h \
+	proto/base/thread.c proto/base/thread.h \
 	proto/base/trace.c proto/base/trace.h \
 	proto/base/suggestion.c proto/base/suggestion.h \
 	proto/base/text.c proto/base/text.h \

@@ -12,8 +12,8 @@
 
 #include "cluster/net/net_internal_uv.h"
 #include "proto/base/check.h"
-#include "proto/base/crash.h"
 #include "proto/base/mem.h"
+#include "proto/base/thread.h"
 
 struct answer {
     struct list link;                   /* in net->answers, the oldest first */
@@ -161,7 +161,6 @@ static void let_go(struct net_lookup *lookup)
 static void *run(void *context)
 {
     struct net_lookup *lookup = context;
-    crash_prepare_thread();
     lookup->error = net_lookup_now(lookup->host, lookup->places, &lookup->count);
     let_go(lookup);
     return NULL;
@@ -219,7 +218,7 @@ static void start_thread(struct net_lookup *lookup)
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&thread, NULL, run, lookup);
+    int error = thread_start(&thread, run, lookup);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (error) {
         lookup->error = uv_translate_sys_error(error);

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "proto/base/crash.h"
 #include "proto/base/mem.h"
+#include "proto/base/thread.h"
 
 #define LANE_THREADS_MAX 2
 #define BULK_NICE 10
@@ -41,7 +41,6 @@ static void completed_push(struct worker_threads *threads, struct worker_job *jo
 static void *lane_main(void *argument)
 {
     struct lane *lane = argument;
-    crash_prepare_thread();
     if (lane == &lane->owner->lanes[WORKER_BULK])
         (void)!nice(BULK_NICE);         /* on Linux this thread alone */
     pthread_mutex_lock(&lane->mutex);
@@ -75,7 +74,7 @@ static void submit(struct worker *worker, enum worker_lane id, struct worker_job
     list_push_back(&lane->queue, &job->link);
     lane->queued++;
     if (lane->thread_count < lane->thread_limit && lane->queued > lane->idle) {
-        int failed = pthread_create(&lane->threads[lane->thread_count], NULL, lane_main, lane);
+        int failed = thread_start(&lane->threads[lane->thread_count], lane_main, lane);
         CHECK(!failed || lane->thread_count > 0);
         lane->thread_count += !failed;
     }

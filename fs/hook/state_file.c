@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 
 int state_file_read(const char *folder, struct buf *ret)
 {

@@ -8,8 +8,8 @@
 
 #include "fs/kernel/notify.h"
 #include "proto/base/check.h"
-#include "proto/base/crash.h"
 #include "proto/base/mem.h"
+#include "proto/base/thread.h"
 
 #define MERGE_DISTANCE 8   /* a file that is saved again and again costs one item */
 #define UNDECIDED_MAX 1024 /* then the search begins before it is due */
@@ -162,7 +162,6 @@ static void enqueue(struct notifier *notifier, struct item *item)
 static void *search_main(void *argument)
 {
     struct notifier *notifier = argument;
-    crash_prepare_thread();
     struct watchers *found = replay_search(notifier->replay);
     pthread_mutex_lock(&notifier->mutex);
     notifier->search.found = found;
@@ -180,7 +179,7 @@ static void search_begin(struct notifier *notifier)
     notifier->search.is_urgent = false;
     notifier->search.begun++;
     pthread_mutex_unlock(&notifier->mutex);
-    if (pthread_create(&thread, NULL, search_main, notifier) == 0)
+    if (thread_start(&thread, search_main, notifier) == 0)
         pthread_detach(thread);
     else
         search_main(notifier); /* late events are better than none */
@@ -347,7 +346,6 @@ static void drain(struct notifier *notifier)
 static void *notifier_main(void *argument)
 {
     struct notifier *notifier = argument;
-    crash_prepare_thread();
     if (notifier->kernel->ops->separate_thread)
         notifier->kernel->ops->separate_thread(notifier->kernel);
     if (notifier->replay)
@@ -392,7 +390,7 @@ enum err_code notifier_open(struct notifier **ret, struct kernel *kernel, struct
     list_init(&notifier->undecided.items);
     pthread_mutex_init(&notifier->mutex, NULL);
     wake_init(&notifier->wake);
-    int error = pthread_create(&notifier->thread, NULL, notifier_main, notifier);
+    int error = thread_start(&notifier->thread, notifier_main, notifier);
     if (error) {
         notifier_free(notifier);
         return err_set_errno(err, error,

@@ -54,7 +54,7 @@ struct item {
 struct notifier;
 
 /* Starts the thread. replay is borrowed; if it is NULL, no CHANGE may be queued. Fails with the
- * error of pthread_create. */
+ * error of thread_start. */
 enum err_code notifier_open(struct notifier **ret, struct kernel *kernel, struct replay *replay,
                             struct err *err) MUST_USE;
 /* Drops the queued work, runs the callbacks of SETTLE items, and joins the threads. */

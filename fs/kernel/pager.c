@@ -15,9 +15,9 @@
 #include "fs/kernel/beneath.h"
 #include "fs/tree/cache.h"
 #include "proto/base/check.h"
-#include "proto/base/crash.h"
 #include "proto/base/libc.h"
 #include "proto/base/mem.h"
+#include "proto/base/thread.h"
 
 #define HANDLE_PAGER UINT64_C(1) /* no open file has this id: theirs are above 2^32 */
 #define SIZE_TRIES 4             /* the kernel discards a size that races with a write */
@@ -119,8 +119,7 @@ static void *run_job(void *argument)
     struct job *job = argument;
     struct fs *fs = job->pager->fs;
     pthread_t visitor;
-    crash_prepare_thread();
-    if (pthread_create(&visitor, NULL, visit_all, job) == 0)
+    if (thread_start(&visitor, visit_all, job) == 0)
         pthread_join(visitor, NULL);
     atomic_store(&job->caller, 0);
     for (size_t i = 0; i < job->count; i++) {
@@ -191,7 +190,7 @@ static bool start_thread(struct job *job)
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&job->thread, NULL, run_job, job);
+    int error = thread_start(&job->thread, run_job, job);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return error == 0;
 }

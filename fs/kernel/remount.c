@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "proto/base/libc.h"
+#include "proto/base/thread.h"
 
 /* What older headers lack, of linux/mount.h. */
 #ifndef OPEN_TREE_CLONE
@@ -109,7 +110,7 @@ int remount_detached(const char *mountpoint, int (*do_mount)(void *context), voi
 {
     struct apart apart = {mountpoint, do_mount, context, -1};
     pthread_t thread;
-    if (pthread_create(&thread, NULL, mount_apart, &apart) == 0)
+    if (thread_start(&thread, mount_apart, &apart) == 0)
         pthread_join(thread, NULL);
     return apart.tree;
 }

@@ -15,11 +15,11 @@
 #include "cluster/platform/client_folder.h"
 #include "cluster/platform/founding.h"
 #include "cluster/platform/path.h"
-#include "fs/hook/file_io.h"
 #include "fs/program/forecast_text.h"
 #include "fs/program/sync_client.h"
 #include "fs/sync/engine.h"
 #include "fs/sync/work_folder.h"
+#include "proto/base/file_io.h"
 #include "proto/base/mem.h"
 
 struct dry_run {

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 
 #define APPLIED RECEIVER_FOLDER "/applied"
 

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 #include "fs/sync/install_plan.h"
 
 /* Follows one side through the ordered paths of a plan. */

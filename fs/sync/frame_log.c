@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 #include "fs/hook/state_frame.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"

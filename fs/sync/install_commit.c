@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 #include "fs/sync/flusher.h"
 #include "fs/sync/install_stage.h"
 #include "proto/base/libc.h"

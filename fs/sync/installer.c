@@ -12,7 +12,7 @@
 #include "fs/sync/forecast.h"
 #include "fs/sync/install_commit.h"
 #include "fs/sync/install_copies.h"
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 #include "fs/sync/install_loans.h"
 #include "fs/sync/install_modes.h"
 #include "fs/sync/install_peers.h"

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 #include "fs/sync/flusher.h"
 #include "fs/sync/folder_visit.h"
 #include "proto/base/check.h"

@@ -23,7 +23,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 #include "fs/hook/overlay.h"
 #include "fs/kernel/remount.h"
 #include "fs/sync/folder_visit.h"

@@ -7,7 +7,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 

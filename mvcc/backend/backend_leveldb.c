@@ -28,6 +28,7 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/thread.h"
 
 #define CACHE_SIZE (8 * MIB)            /* blocks */
 #define TABLE_SIZE (8 * MIB)            /* of one table; a few large ones are opened less often */
@@ -355,7 +356,7 @@ static void leveldb_door_hasten(struct backend *backend)
         return;
     }
     self->flush_threads++;
-    if (pthread_create(&thread, NULL, run_flush_thread, self) == 0)
+    if (thread_start(&thread, run_flush_thread, self) == 0)
         pthread_detach(thread);
     else
         run_flush_thread(self);

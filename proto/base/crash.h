@@ -13,7 +13,8 @@
 void crash_catch(void (*log)(const char *line));
 /* The handler. Another handler of these signals calls it, and returns, to end the process. */
 void crash_handle(int number, siginfo_t *info, void *context);
-/* Lets the calling thread report even if its stack overflows, or if it has blocked all signals. */
+/* Lets the calling thread report even if its stack overflows, or if it has blocked all signals.
+ * thread_start calls this, so only the jobs of a library's threads have to. */
 void crash_prepare_thread(void);
 
 #endif

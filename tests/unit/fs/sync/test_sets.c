@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 #include "fs/sync/objects.h"
 #include "fs/sync/scope.h"
 #include "fs/sync/stored_sets.h"

@@ -1,4 +1,4 @@
-#include "fs/hook/file_io.h"
+#include "proto/base/file_io.h"
 
 #include <errno.h>
 #include <fcntl.h>

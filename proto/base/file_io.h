@@ -1,7 +1,7 @@
 /* Complete reads and durable writes of private files. All return 0 or an errno. Blocking; any
  * thread. */
-#ifndef FS_HOOK_FILE_IO_H
-#define FS_HOOK_FILE_IO_H
+#ifndef PROTO_BASE_FILE_IO_H
+#define PROTO_BASE_FILE_IO_H
 
 #include "proto/base/bytes.h"
 
