@@ -120,6 +120,41 @@ static const struct configured_member *find_other_owner(const struct configured 
     return owner;
 }
 
+static bool is_joining(const char *data, enum founding_role role)
+{
+    return role != FOUNDING_ALONE && !datadir_is_of_client(data);
+}
+
+/* A line of fstab without data= is listed with a member's default folder until its mount point has
+ * a client of root. So it may be the line of this client, or would become it. */
+static bool may_be_own_line(const struct configured_member *owner, enum founding_role role)
+{
+    return role == FOUNDING_CLIENT && strcmp(owner->data, DATADIR_OF_ROOT) == 0;
+}
+
+/* Returns true if the line of owner would start this client once that has joined. */
+static bool would_become_own_line(const struct configured_member *owner, const char *data,
+                                  enum founding_role role)
+{
+    return may_be_own_line(owner, role) && is_joining(data, role) && geteuid() == 0 &&
+           owner->options && !hasmntopt(&(struct mntent){.mnt_opts = owner->options}, "data");
+}
+
+/* Returns true if the join should fill the folder of owner, which would otherwise found an empty
+ * cluster. */
+static bool awaits_join(const struct configured_member *owner, const char *data,
+                        enum founding_role role)
+{
+    return is_joining(data, role) && !owner->has_peers && !owner->is_sync &&
+           !datadir_may_have_identity(owner->data) && !datadir_is_of_client(owner->data);
+}
+
+/* Returns true if owner exists, and is not taken for the line of the client that starts. */
+static bool belongs_to_other(const struct configured_member *owner, enum founding_role role)
+{
+    return owner && !(may_be_own_line(owner, role) && owner->has_peers);
+}
+
 enum err_code founding_check_mountpoint(const char *mountpoint, const char *data,
                                         enum founding_role role, struct err *err)
 {
@@ -127,23 +162,14 @@ enum err_code founding_check_mountpoint(const char *mountpoint, const char *data
     configured_read(&configured);
     const struct configured_member *owner = find_other_owner(&configured, mountpoint, data);
     enum err_code code;
-    bool is_joining = owner && role != FOUNDING_ALONE && !datadir_is_of_client(data);
-    /* Starting such an owner would found an empty cluster. */
-    bool is_unused = is_joining && !owner->has_peers && !owner->is_sync &&
-                     !datadir_may_have_identity(owner->data) && !datadir_is_of_client(owner->data);
-    /* A line of fstab without data= is listed with a member's default folder until its mount point
-     * has a client of root. So it may be the line of this client, or would become it. */
-    bool may_be_own = role == FOUNDING_CLIENT && owner && strcmp(owner->data, DATADIR_OF_ROOT) == 0;
-    bool follows = may_be_own && is_joining && geteuid() == 0 && owner->options &&
-                   !hasmntopt(&(struct mntent){.mnt_opts = owner->options}, "data");
-    if (!owner || (may_be_own && owner->has_peers)) {
+    if (!belongs_to_other(owner, role)) {
         code = ERR_OK;
-    } else if (follows) {
+    } else if (would_become_own_line(owner, data, role)) {
         code = err_set(err, ERR_INVALID,
                        "the line for \"%s\" in %s starts a member in \"%s\": to make it start this "
                        "client, comment it out while you join; or choose another mount point",
                        mountpoint, owner->source, owner->data);
-    } else if (is_unused) {
+    } else if (awaits_join(owner, data, role)) {
         code = err_set(err, ERR_INVALID,
                        "%s gives \"%s\" the data folder \"%s\", which has no data yet: repeat this "
                        "command with that folder as --data, or choose another mount point",

@@ -16,9 +16,6 @@ uint32_t handles_saves(const struct fs *fs);
 /* Returns true if a file is open for writing, or a change is in flight. */
 bool handles_have_writers(const struct fs *fs);
 
-/* CREATE with O_EXCL: make.c has made op->task.file at node, with key. Opens it and answers. */
-void handle_created(struct fs_op *op, struct node *node, struct bytes key);
-
 /* ---- attributes ---- */
 
 /* SETATTR that belongs to a handle: every SETATTR of a size (staged when it comes with a handle, or
@@ -44,8 +41,8 @@ struct node *handle_pending_entry(struct fs *fs, struct node *parent, enum node_
 /* Whoever needs the name to be there for everyone (unlink, rename onto it, a lock, mkdir, mknod,
  * symlink, SETATTR and SETXATTR that are not staged, OPEN for writing, CREATE) commits it first, as an empty
  * file (what is staged is its writer's), but for a rename with what is staged: true when it was pending; step
- * runs with the commit's code when that has ended. NULL node: false. (An OPEN for reading by another
- * process is answered ENOENT: nobody reads what nobody has saved.) */
+ * runs with the commit's code when that has ended. NULL node: false. (An OPEN for reading commits
+ * nothing: all programs of this host see what the file's maker writes.) */
 bool handle_commit_pending(struct fs_op *op, struct node *node, op_step step);
 bool handle_commit_pending_name(struct fs_op *op, struct node *parent, enum node_step how,
                                 struct bytes name, op_step step);
