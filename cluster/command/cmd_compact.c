@@ -61,7 +61,8 @@ static int compact_at(struct client *client, const char *when, bool is_verbose)
     struct revision_argument found;
     struct socket_response response;
     struct err err = {0};
-    int status = revision_argument_resolve(client, "compact", when, NULL, REVISION_NUMBER, &found);
+    int status =
+        revision_argument_resolve(client, "compact", when, NULL, REVISION_TO_COMPACT, &found);
     if (status != CMD_OK)
         return status;
     ambiguity_warn_of_minutes("compact", when);

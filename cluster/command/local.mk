@@ -54,6 +54,7 @@ libcluster_a_SOURCES += \
 	cluster/command/report.h \
 	cluster/command/report_jansson.c \
 	cluster/command/report_text.c \
+	cluster/command/wrong_clock.c cluster/command/wrong_clock.h \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
 	cluster/command/pack_jansson.c cluster/command/pack.h \
 	cluster/command/rollout_view.c cluster/command/rollout_view.h \

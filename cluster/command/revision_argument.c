@@ -5,6 +5,7 @@
 
 #include "cluster/command/cmd.h"
 #include "cluster/command/terminal.h"
+#include "cluster/command/wrong_clock.h"
 #include "proto/base/limits.h"
 
 #define FORMS                                                                                      \
@@ -119,7 +120,8 @@ static enum err_code explain_too_early(const char *text, const char *local,
 
 static bool is_bound(const struct resolution *resolution)
 {
-    return resolution->use == REVISION_BOUND || resolution->use == REVISION_SINCE;
+    return resolution->use == REVISION_BOUND || resolution->use == REVISION_SINCE ||
+           resolution->use == REVISION_TO_SCRUB;
 }
 
 static enum err_code find_time(struct resolution *resolution, kv_time time, bool must_be_final,
@@ -188,6 +190,26 @@ static void mention_same_second(struct resolution *resolution, const struct when
             message.text, log.points[other].revision);
 }
 
+static enum err_code spare_younger(struct resolution *resolution, kv_time time,
+                                   struct history_point *point, struct err *err)
+{
+    char local[LOCAL_TIME_SIZE];
+    struct history_result log;
+    kv_rev selected = point->revision;
+    enum err_code code = wrong_clock_spare_younger(resolution->client, time, point, &log, err);
+    if (code || point->revision == selected)
+        return code;
+    resolution->result.is_lowered = true;
+    cmd_warn(
+        "compact",
+        "a clock was wrong, so some versions that may be older than \"%s\" are NOT deleted; to "
+        "delete them, and perhaps younger ones, give revision %" PRId64,
+        resolution->text, selected);
+    return point->revision
+               ? ERR_OK
+               : explain_too_early(resolution->text, local_time_format(time, local), &log, err);
+}
+
 static enum err_code resolve_time(struct resolution *resolution, const struct when *when)
 {
     char local[LOCAL_TIME_SIZE];
@@ -199,6 +221,9 @@ static enum err_code resolve_time(struct resolution *resolution, const struct wh
     bool is_end_used = has_end && (when->is_printed || resolution->is_local);
     enum err_code code = is_end_used ? find_end(resolution, when, &point, err)
                                      : find_time(resolution, when->time, true, &point, err);
+    kv_time asked = is_end_used ? when->end : when->time;
+    if (!code && (resolution->use == REVISION_TO_COMPACT || resolution->use == REVISION_TO_SCRUB))
+        code = spare_younger(resolution, asked, &point, err);
     if (is_bound(resolution) && (code == ERR_FUTURE || code == ERR_COMPACTED)) {
         resolution->result.revision = resolution->result.source =
             code == ERR_FUTURE ? INT64_MAX : 0;
@@ -206,7 +231,9 @@ static enum err_code resolve_time(struct resolution *resolution, const struct wh
     }
     if (code != ERR_OK)
         return code;
-    resolution->result = (struct revision_argument){point.revision, point.revision, point.time};
+    resolution->result.revision = resolution->result.source = point.revision;
+    resolution->result.time = point.time;
+    resolution->result.asked = asked;
     report(resolution, local_time_format(when->time, local));
     if (has_end && !resolution->is_local)
         mention_same_second(resolution, when, is_end_used);
@@ -243,7 +270,8 @@ static enum err_code resolve_number(struct resolution *resolution, kv_rev number
 static enum err_code accept_pin(struct resolution *resolution, const struct history_pin *pin)
 {
     kv_rev revision = resolution->use == REVISION_TO_READ ? pin->revision : pin->source;
-    resolution->result = (struct revision_argument){revision, pin->source, pin->time};
+    resolution->result =
+        (struct revision_argument){.revision = revision, .source = pin->source, .time = pin->time};
     report(resolution, "a pin");
     return ERR_OK;
 }

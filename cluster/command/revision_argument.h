@@ -32,12 +32,18 @@ enum revision_use {
     /* As REVISION_BOUND, but a printed time resolves to the revision before the changes that log
      * shows with that time, so that --since includes them. */
     REVISION_SINCE,
+    /* As REVISION_NUMBER and REVISION_BOUND, but if a clock was wrong, a time resolves to a
+     * revision that follows no younger one (wrong_clock.h), with a warning. */
+    REVISION_TO_COMPACT,
+    REVISION_TO_SCRUB,
 };
 
 struct revision_argument {
     kv_rev revision;
     kv_rev source; /* differs from revision only if that reads a pin: the revision that it copied */
     kv_time time;  /* at which source was made; 0 if it is unknown or the argument is a number */
+    kv_time asked; /* the time that has selected it; 0 if the argument is no time */
+    bool is_lowered; /* for REVISION_TO_SCRUB: the time would have selected a later revision */
 };
 
 /* Returns CMD_USAGE unless text is a time, a possible name of a pin, or a number of at least

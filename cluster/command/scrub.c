@@ -259,7 +259,8 @@ int scrub_run(struct client *client, const char *when, bool is_sure)
     struct revision_argument found;
     struct old_pins pins = {0};
     struct err err = {0};
-    int status = revision_argument_resolve(client, "compact", when, NULL, REVISION_BOUND, &found);
+    int status =
+        revision_argument_resolve(client, "compact", when, NULL, REVISION_TO_SCRUB, &found);
     if (status != CMD_OK)
         return status;
     ambiguity_warn_of_minutes("compact", when);
@@ -284,6 +285,13 @@ int scrub_run(struct client *client, const char *when, bool is_sure)
     if (keeps_output) {
         fputs("concordfs compact: the output of a host's failed command was NOT erased. Scrub "
               "again without REVISION, when no rollout runs.\n",
+              stderr);
+        status = CMD_FAILED;
+    }
+    if (found.is_lowered) {
+        fputs("concordfs compact: a secret may NOT have been erased, because a clock was wrong. "
+              "Scrub "
+              "again with the revision that is named above.\n",
               stderr);
         status = CMD_FAILED;
     }

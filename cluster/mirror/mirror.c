@@ -337,11 +337,11 @@ static enum err_code choose_floor(struct mirror *mirror, kv_rev *ret, struct err
     *ret = history.floor;
     uint64_t allowed = history.live > MIRROR_HISTORY_BYTES ? history.live : MIRROR_HISTORY_BYTES;
     if (history.used - history.live > allowed)
-        return store_revision_at(store, INT64_MAX, RETENTION_STEP_REVISIONS, ret, err);
+        return store_revision_at(store, INT64_MAX, 0, RETENTION_STEP_REVISIONS, ret, err);
     if (mirror_now(mirror) < mirror->retention_due_ns)
         return ERR_OK;
-    kv_time oldest = clock_wall_ns(mirror->options.clock) - MIRROR_HISTORY_S * NS_PER_S;
-    enum err_code code = store_revision_at(store, oldest, RETENTION_AGE_REVISIONS, ret, err);
+    kv_time now = clock_wall_ns(mirror->options.clock), oldest = now - MIRROR_HISTORY_S * NS_PER_S;
+    enum err_code code = store_revision_at(store, oldest, now, RETENTION_AGE_REVISIONS, ret, err);
     if (*ret == history.floor)
         mirror->retention_due_ns = mirror_now(mirror) + RETENTION_PERIOD_NS;
     return code;

@@ -124,20 +124,26 @@ void store_history_get(struct store *store, struct store_history *ret)
 }
 
 /* Walks forward from the floor instead of searching: clocks may have been behind, so times do not
- * always grow. */
-enum err_code store_revision_at(struct store *store, kv_time time, kv_rev most, kv_rev *ret,
-                                struct err *err)
+ * always grow. A revision whose time is before that of an older one may be new, so it counts only
+ * with a later one that is in order. A floor whose time is after now would stop that for long. */
+enum err_code store_revision_at(struct store *store, kv_time time, kv_time now, kv_rev most,
+                                kv_rev *ret, struct err *err)
 {
     struct view view = view_open(store->backend);
     struct arena arena = {0};
     struct change_cursor cursor;
     struct change_row row;
     enum err_code code;
-    kv_rev floor = store->floor, found = floor;
+    kv_rev floor = store->floor, found = floor, in_order = floor;
+    kv_time floor_time = store->floor_time, latest = floor_time <= now ? floor_time : 0;
     change_cursor_init(&cursor, &view, (struct revision){floor + 1, 0});
     while (!(code = change_cursor_next(&cursor, &arena, &row, err)) && row.time <= time &&
            (row.revision.main == found || most-- > 0)) {
         found = row.revision.main;
+        if (row.time >= latest) {
+            in_order = found;
+            latest = row.time;
+        }
         arena_clear(&arena);
     }
     change_cursor_release(&cursor);
@@ -145,6 +151,7 @@ enum err_code store_revision_at(struct store *store, kv_time time, kv_rev most, 
     view_release(&view);
     if (code && code != ERR_NOT_FOUND)
         return code;
-    *ret = found;
+    bool would_stall = most < 0 && in_order == floor;
+    *ret = would_stall || time == INT64_MAX ? found : in_order;
     return ERR_OK;
 }

@@ -322,10 +322,11 @@ struct store_history {
 };
 /* Any thread. */
 void store_history_get(struct store *store, struct store_history *ret);
-/* Finds the newest revision before the first one that was made after time; the floor if there is none. Looks at no more
- * than most revisions. Any thread. IO, CORRUPT. */
-enum err_code store_revision_at(struct store *store, kv_time time, kv_rev most, kv_rev *ret,
-                                struct err *err) MUST_USE;
+/* Of the revisions before the first one that was made after time, finds the one with the latest time; the floor if there is
+ * none. Looks at no more than most revisions, and takes the last of those if all are earlier than the floor, or if time is
+ * INT64_MAX. Any thread. IO, CORRUPT. */
+enum err_code store_revision_at(struct store *store, kv_time time, kv_time now, kv_rev most,
+                                kv_rev *ret, struct err *err) MUST_USE;
 
 /* Returns true for keys with users' data or settings; false for those that mounts write by themselves, such as locks. */
 bool store_key_holds_saves(struct bytes key);

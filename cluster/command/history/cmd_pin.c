@@ -11,6 +11,7 @@
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/rollout_view.h"
+#include "cluster/command/wrong_clock.h"
 #include "proto/when.h"
 
 static const char help[] =
@@ -263,6 +264,7 @@ static int create_pin(struct invocation *invocation)
         status = invocation_resolve(invocation, when_text, REVISION_TO_READ, &when);
     if (status != CMD_OK)
         return status;
+    wrong_clock_warn(&invocation->client, "pin", when.asked, when.revision);
     struct history_change change = {.action = HISTORY_PIN,
                                     .scope = invocation->location.scope,
                                     .revision = when.revision,

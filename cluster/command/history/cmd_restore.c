@@ -12,6 +12,7 @@
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/restore_risks.h"
 #include "cluster/command/history/undo_notices.h"
+#include "cluster/command/wrong_clock.h"
 #include "proto/base/mem.h"
 #include "proto/history_edit.h"
 #include "proto/level.h"
@@ -269,11 +270,15 @@ static int prepare(struct restore_command *command, const char *path)
 {
     struct invocation *invocation = &command->invocation;
     struct err err = {0};
+    bool is_first = !command->when.revision;
     int status = invocation_open(invocation, path);
     if (status == CMD_OK)
         status = operands_resolve(invocation, invocation->words[0], &command->when);
     if (status != CMD_OK)
         return status;
+    if (is_first)
+        wrong_clock_warn(&invocation->client, "restore", command->when.asked,
+                         command->when.revision);
     notice_middle_of_command(invocation, command->when.revision);
     enum err_code code = check(command, &err);
     return code == ERR_OK ? CMD_OK : explain_failure(command, code, &err);

@@ -32,7 +32,7 @@ static enum err_code find_doubted(struct retainer *retainer)
 static enum err_code find_older(struct retainer *retainer, uint64_t age_s, kv_rev *ret)
 {
     return store_revision_at(retainer->common->store, retainer->clock - (kv_time)age_s * NS_PER_S,
-                             RETENTION_STEP_MAX, ret, &retainer->err);
+                             retainer->clock, RETENTION_STEP_MAX, ret, &retainer->err);
 }
 
 /* The job, called a "look": finds the newest revision that has expired, and the newest that is

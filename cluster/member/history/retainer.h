@@ -9,9 +9,10 @@
  * when space is available. If the leader does not compact for them within RETAINER_PATIENCE_NS,
  * because it runs an older version, the member that holds them proposes the compaction.
  *
- * A forward jump of the leader's clock must not delete the history. Age is therefore measured with
- * a separate clock that starts at the store's newest timestamp and follows the wall clock at no
- * more than RETAINER_CLOCK_RATE times the rate of elapsed time.
+ * Age is measured with a separate clock that starts at the store's newest timestamp and follows the
+ * wall clock at no more than RETAINER_CLOCK_RATE times the rate of elapsed time. So a forward jump
+ * deletes little while the leader stays. But if a change is stamped with that time, and a leader
+ * then starts whose clock is also ahead, the history expires: that looks like a long downtime.
  *
  * A doubtful value of the setting (setting_units.h) deletes nothing for SETTING_GRACE_S after the
  * time of its key, which every leader knows.

@@ -74,24 +74,25 @@ static void revisions_are_found_by_time(void **state)
 {
     struct member *member = *state;
     kv_rev found;
-    assert_ok(store_revision_at(member->store, 5000, 1000, &found, NULL));
+    assert_ok(store_revision_at(member->store, 5000, INT64_MAX, 1000, &found, NULL));
     assert_int_equal(found, 0); /* nothing has a time yet */
     for (int i = 0; i < 300; i++)
         fixture_put(member->store, B("/a"), B("1"));
     for (kv_rev want = 2; want <= 301; want += 7) {
-        assert_ok(store_revision_at(member->store, (want - 1) * 1000 + 999, 1000, &found, NULL));
+        assert_ok(store_revision_at(member->store, (want - 1) * 1000 + 999, INT64_MAX, 1000, &found,
+                                    NULL));
         assert_int_equal(found, want);
     }
-    assert_ok(store_revision_at(member->store, INT64_MAX, 1000, &found, NULL));
+    assert_ok(store_revision_at(member->store, INT64_MAX, INT64_MAX, 1000, &found, NULL));
     assert_int_equal(found, 301);
     assert_int_equal(fixture_compact(member->store, 100), ERR_OK);
     fixture_walk(member->store, 100);
-    assert_ok(store_revision_at(member->store, 50000, 1000, &found, NULL));
+    assert_ok(store_revision_at(member->store, 50000, INT64_MAX, 1000, &found, NULL));
     assert_int_equal(found, 100);
-    assert_ok(store_revision_at(member->store, 100000, 1000, &found, NULL));
+    assert_ok(store_revision_at(member->store, 100000, INT64_MAX, 1000, &found, NULL));
     assert_int_equal(found, 101);
     /* The search looks at no more than 50 revisions above the floor. */
-    assert_ok(store_revision_at(member->store, INT64_MAX, 50, &found, NULL));
+    assert_ok(store_revision_at(member->store, INT64_MAX, INT64_MAX, 50, &found, NULL));
     assert_int_equal(found, 150);
 }
 
@@ -111,10 +112,25 @@ static void a_wrong_time_hides_no_younger_one(void **state)
         assert_ok(result.code);
         arena_release(&result.arena);
     }
-    assert_ok(store_revision_at(member->store, 6000, 1000, &found, NULL));
+    assert_ok(store_revision_at(member->store, 6000, INT64_MAX, 1000, &found, NULL));
     assert_int_equal(found, 2);
-    assert_ok(store_revision_at(member->store, 9000, 1000, &found, NULL));
+    assert_ok(store_revision_at(member->store, 9000, INT64_MAX, 1000, &found, NULL));
+    assert_int_equal(found, 3);
+    assert_ok(store_revision_at(member->store, 9500, INT64_MAX, 1000, &found, NULL));
+    assert_int_equal(found, 5);
+    /* The limit of one walk does not make revision 4 old, unless nothing else would ever expire. */
+    assert_ok(store_revision_at(member->store, 9500, INT64_MAX, 3, &found, NULL));
+    assert_int_equal(found, 3);
+    member->store->floor = 3;
+    member->store->floor_time = 9000;
+    assert_ok(store_revision_at(member->store, 9500, INT64_MAX, 1, &found, NULL));
     assert_int_equal(found, 4);
+    /* A young floor protects it too, unless the floor's time is in the future. */
+    assert_ok(store_revision_at(member->store, 100, 9000, 1000, &found, NULL));
+    assert_int_equal(found, 3);
+    assert_ok(store_revision_at(member->store, 100, 8999, 1000, &found, NULL));
+    assert_int_equal(found, 4);
+    member->store->floor = member->store->floor_time = 0;
 }
 
 static struct store_result put_large(struct store *store, struct bytes key, size_t size)

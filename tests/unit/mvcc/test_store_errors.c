@@ -278,8 +278,8 @@ static void a_failed_read_finds_no_revision(void **state)
     struct rig *rig = *state;
     kv_rev revision;
     rig->fault.fail_at = rig->fault.calls + 1;
-    assert_err(store_revision_at(rig->store, INT64_MAX, 100, &revision, NULL), IO);
-    assert_ok(store_revision_at(rig->store, INT64_MAX, 100, &revision, NULL));
+    assert_err(store_revision_at(rig->store, INT64_MAX, INT64_MAX, 100, &revision, NULL), IO);
+    assert_ok(store_revision_at(rig->store, INT64_MAX, INT64_MAX, 100, &revision, NULL));
     assert_int_equal(revision, store_revision(rig->store));
 }
 
