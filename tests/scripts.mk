@@ -101,6 +101,8 @@ LONG_TESTS = \
 	tests/portable/static \
 	tests/script/harmless-refusals \
 	tests/script/habits \
+	tests/script/wrong-clock \
+	tests/script/join-repeated \
 	tests/script/history-undo \
 	tests/script/publish-guard \
 	tests/script/publish-join \
@@ -195,6 +197,7 @@ SHORT_TESTS = \
 	tests/mount/87-large-crashes.sh \
 	tests/mount/91-client.sh \
 	tests/mount/92-client-clock.sh \
+	tests/mount/92-client-returned.sh \
 	tests/mount/92-client-etcd-check.sh \
 	tests/mount/92-client-finished.sh \
 	tests/mount/92-client-invitation.sh \

@@ -201,7 +201,9 @@ static enum err_code check_hosts(struct invocation *invocation, struct bytes fol
                 !bytes_equal(list->folders[k], folder))
                 return err_set(err, ERR_INVALID,
                                "the host %s mounts \"%.*s\", so the policy of \"%s\" already "
-                               "applies to it; set one policy on a folder that contains both",
+                               "applies to it; give the hosts of each folder an invitation for "
+                               "only that folder, or, if all hosts use both, set one policy on a "
+                               "folder that contains both",
                                host->record.name, (int)prefix.size, (const char *)prefix.data,
                                rollout_path(invocation, list->folders[k]));
     }
