@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,6 +19,7 @@
 #include "cluster/command/pack.h"
 #include "cluster/command/report.h"
 #include "cluster/fleet/expiry_list.h"
+#include "cluster/platform/datadir.h"
 #include "proto/status.h"
 
 #define PACKET_SIZE 65536
@@ -25,6 +27,7 @@
 #define HEALTHY "healthy: "
 #define UNHEALTHY "unhealthy: "
 #define WAITING "waiting: " /* begins a packet of the child that explains a later timeout */
+#define LOG "log: "         /* begins a packet of the child with health_verdict.log */
 #define FIELDS "fields: "   /* begins a packet of the child with the result of format_fields */
 
 /* Appends the line of status with that name, if it says anything. */
@@ -200,6 +203,15 @@ static enum err_code await_members(struct client *client, struct err *err)
     }
 }
 
+static void announce_log(const char *place)
+{
+    char *folder = NULL;
+    if (client_find_stopped(place, &folder, &(struct err){0}) == ERR_OK &&
+        (datadir_may_have_identity(folder) || datadir_is_of_client(folder)))
+        dprintf(STDOUT_FILENO, LOG "%s/log", folder);
+    free(folder);
+}
+
 /* Asks the member, and writes each line to standard output in one piece. */
 static void probe(const struct remote_options *where, const struct health_demands *demands)
 {
@@ -210,6 +222,8 @@ static void probe(const struct remote_options *where, const struct health_demand
     struct err err = {0};
     struct buf facts = {0};
     enum err_code code = client_open_at(&client, where, &err);
+    if (code == ERR_NO_LEADER && !where->endpoints)
+        announce_log(where->data);
     if (code == ERR_OK && demands->needs_all)
         code = await_members(&client, &err);
     if (code == ERR_OK)
@@ -252,9 +266,10 @@ static const char *after(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
 }
 
-/* Receives the verdict from the child, or makes one after the timeout. It replaces fields if the
- * child has got a status. */
-static void await_verdict(int fd, int timeout_ms, char line[HEALTH_LINE_SIZE], struct buf *fields)
+/* Receives the verdict from the child, or makes one after the timeout. It fills in the fields
+ * and the log of ret if the child sends them. */
+static void await_verdict(int fd, int timeout_ms, char line[HEALTH_LINE_SIZE],
+                          struct health_verdict *ret)
 {
     char packet[PACKET_SIZE], reason[HEALTH_LINE_SIZE / 2] = "";
     int64_t until_ms = deadline_after_ms(timeout_ms);
@@ -264,7 +279,9 @@ static void await_verdict(int fd, int timeout_ms, char line[HEALTH_LINE_SIZE], s
         packet[size] = '\0';
         const char *json = after(packet, FIELDS), *delay = after(packet, WAITING);
         if (json) {
-            buf_assign(fields, bytes_of_text(json));
+            buf_assign(&ret->fields, bytes_of_text(json));
+        } else if (after(packet, LOG)) {
+            snprintf(ret->log, sizeof ret->log, "%.*s", HEALTH_LINE_SIZE - 1, packet + strlen(LOG));
         } else if (delay) {
             snprintf(reason, sizeof(reason), ": %.*s", (int)sizeof(reason) - 3, delay);
         } else {
@@ -293,7 +310,7 @@ enum err_code health_check(const struct remote_options *where, const struct heal
     close(ends[1]);
     *ret = (struct health_verdict){0};
     format_fields(NULL, &ret->fields);
-    await_verdict(ends[0], demands->timeout_ms, line, &ret->fields);
+    await_verdict(ends[0], demands->timeout_ms, line, ret);
     close(ends[0]);
     kill(child, SIGKILL);
     ret->is_healthy = after(line, HEALTHY) != NULL;

@@ -20,6 +20,7 @@ struct health_demands {
 struct health_verdict {
     bool is_healthy;
     char reason[HEALTH_LINE_SIZE]; /* not escaped */
+    char log[HEALTH_LINE_SIZE];    /* the path of the log of a daemon that has ended, or "" */
     struct buf fields;             /* values of the status, as members of a JSON object */
 };
 

@@ -13,6 +13,7 @@
 #include "cluster/command/lost_watches.h"
 #include "cluster/command/summary/summary.h"
 #include "cluster/command/terminal.h"
+#include "cluster/platform/running_syncs.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
@@ -84,6 +85,22 @@ static struct status_report *keep_report(const struct socket_response *response,
     return report;
 }
 
+/* A sync client is found only by its folder, and its host needs no member. */
+static void advise_of_sync_client(struct err *err)
+{
+    struct running_syncs running;
+    struct buf word = {0};
+    running_syncs_read(&running);
+    if (running.count && strstr(err->text, CLIENT_NONE_FOUND)) {
+        terminal_shell_word(running.clients[0].directory, &word);
+        err_set(err, ERR_NO_LEADER,
+                "no member runs here; a sync client needs its folder, as in: concordfs status%.*s",
+                (int)word.size, (const char *)word.data);
+    }
+    buf_release(&word);
+    running_syncs_release(&running);
+}
+
 static int ask_status(const struct remote_options *where, bool is_json, bool is_long)
 {
     struct buf text = {0};
@@ -94,6 +111,8 @@ static int ask_status(const struct remote_options *where, bool is_json, bool is_
     struct err err = {0};
     struct socket_request request = {.kind = SOCKET_STATUS};
     enum err_code code = client_open_at(&client, where, &err);
+    if (code == ERR_NO_LEADER && !where->endpoints && !where->data)
+        advise_of_sync_client(&err);
     if (code == ERR_OK)
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_OK) {
