@@ -57,6 +57,8 @@ struct command_line {
     int action;             /* index in the command's actions; -1: none is given */
     int count;              /* of the operands after the action */
     char **words;           /* these operands, in argv */
+    bool
+        has_option_in_command; /* an option followed the start of a COMMAND operand, and may be meant for that */
     struct arena arena;     /* lives until the command returns */
 };
 

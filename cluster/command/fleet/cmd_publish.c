@@ -209,7 +209,7 @@ static enum err_code open_source(struct publish_command *command, struct err *er
     command->source.root = root;
     command->source.exclusions = &command->exclusions;
     for (size_t i = 0; i < command->exclusions.count; i++)
-        pattern_slips_warn(command->exclusions.patterns[i], root, command->invocation.words[1]);
+        pattern_slips_warn(command->exclusions.patterns[i], root, &command->invocation);
     if (overlaps(&command->invocation.location, root))
         return err_set(err, ERR_INVALID, "\"%s\" and \"%s\" overlap; neither may contain the other",
                        root, command->invocation.words[1]);

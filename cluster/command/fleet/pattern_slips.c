@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cluster/command/cmd.h"
+#include "cluster/command/history/reader.h"
 #include "proto/base/mem.h"
 
 static const char *skip_top(const char *path)
@@ -14,29 +15,38 @@ static const char *skip_top(const char *path)
     return path;
 }
 
-static bool has_entry(const char *folder, const char *name, size_t size)
+static bool is_subfolder(struct bytes name, const char *source, struct invocation *target)
 {
-    char *path = mem_xformat("%s/%.*s", folder, (int)size, name);
-    bool exists = access(path, F_OK) == 0;
+    struct bytes top = target->location.scope.key;
+    char *path = mem_xformat("%s/%.*s", source, (int)name.size, (const char *)name.data);
+    char *key = mem_xformat("%.*s%s", (int)top.size, top.size ? (const char *)top.data : "",
+                            path + strlen(source));
+    bool is_known = false;
+    if (access(path, F_OK) == 0 ||
+        reader_has_existed(&target->client,
+                           (struct history_scope){HISTORY_TREE, bytes_of_text(key)}, false,
+                           &is_known, &(struct err){0}) != ERR_OK)
+        is_known = true;
     free(path);
-    return exists;
+    free(key);
+    return is_known;
 }
 
 /* Returns true if pattern begins with the folder top, and is not about a subfolder of that name. */
 static bool begins_with(const char *pattern, const char *top, const char *source,
-                        const char *target)
+                        struct invocation *target)
 {
     pattern = skip_top(pattern);
     top = skip_top(top);
     size_t size = strlen(top);
-    while (size && top[size - 1] == '/')
+    while (size && (top[size - 1] == '/' || (size > 1 && strncmp(top + size - 2, "/.", 2) == 0)))
         size--;
     return size && strncmp(pattern, top, size) == 0 && pattern[size] == '/' && pattern[size + 1] &&
-           (strstr(top, "..") || (!has_entry(source, top, size) && !has_entry(target, top, size)));
+           (strstr(top, "..") || !is_subfolder(bytes_of(top, size), source, target));
 }
 
 /* tar matches the whole of SOURCE, and rsync its last name. */
-static bool begins_with_source(const char *pattern, const char *source, const char *target)
+static bool begins_with_source(const char *pattern, const char *source, struct invocation *target)
 {
     char *real = realpath(source, NULL);
     bool begins = real && begins_with(pattern, real, source, target);
@@ -56,7 +66,7 @@ static bool has_stars_within_name(const char *pattern)
     return false;
 }
 
-static const char *find_slip(const char *pattern, const char *source, const char *target)
+static const char *find_slip(const char *pattern, const char *source, struct invocation *target)
 {
     size_t size = strlen(pattern);
     if (pattern[0] == '!' || strncmp(pattern, "+ ", 2) == 0)
@@ -75,7 +85,7 @@ static const char *find_slip(const char *pattern, const char *source, const char
     return NULL;
 }
 
-void pattern_slips_warn(const char *pattern, const char *source, const char *target)
+void pattern_slips_warn(const char *pattern, const char *source, struct invocation *target)
 {
     const char *slip = find_slip(pattern, source, target);
     if (slip)

@@ -2,8 +2,10 @@
 #ifndef CLUSTER_COMMAND_FLEET_PATTERN_SLIPS_H
 #define CLUSTER_COMMAND_FLEET_PATTERN_SLIPS_H
 
-/* Warns on stderr if pattern is one. source and target are SOURCE and DIR as they were typed. A
+#include "cluster/command/history/invocation.h"
+
+/* Warns on stderr if pattern is one. source is SOURCE as it was typed, and target has DIR open. A
  * pattern that merely matches nothing is normal, and gets no warning. */
-void pattern_slips_warn(const char *pattern, const char *source, const char *target);
+void pattern_slips_warn(const char *pattern, const char *source, struct invocation *target);
 
 #endif
