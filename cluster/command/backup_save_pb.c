@@ -40,7 +40,7 @@ static void warn(const struct saving *saving, const char *text, const char *reas
 {
     progress_clear();
     if (!backup_file_shares(&saving->file, STDERR_FILENO))
-        terminal_print_line(stderr, "concordfs snapshot: warning: %s%s", text, reason);
+        cmd_warn("snapshot", "%s%s", text, reason);
 }
 
 /* Finds out whether the server has all acknowledged writes. A read that a quorum confirms shows
@@ -202,8 +202,7 @@ static void print_removed(const char *path)
 
 static void print_damaged(const char *path, const char *reason)
 {
-    terminal_print_line(
-        stderr, "concordfs snapshot: warning: \"%s\" does not count as a backup: %s", path, reason);
+    cmd_warn("snapshot", "\"%s\" does not count as a backup: %s", path, reason);
 }
 
 static enum err_code finish(struct saving *saving)

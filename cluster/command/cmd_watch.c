@@ -20,6 +20,7 @@
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/signals.h"
 #include "cluster/command/terminal.h"
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
@@ -185,22 +186,11 @@ static int run_for_event(const struct watch *watch, struct bytes event, uint64_t
     return status;
 }
 
-static bool write_all(int fd, struct bytes from)
-{
-    while (from.size) {
-        ssize_t size = write(fd, from.data, from.size);
-        if (size <= 0)
-            return false;
-        from = bytes_skip(from, (size_t)size);
-    }
-    return true;
-}
-
 static int run_for_batch(struct watch *watch)
 {
     struct err err = {0};
     int fd = memfd_create("events", MFD_CLOEXEC), status;
-    if (fd < 0 || !write_all(fd, buf_bytes(&watch->batch)) || lseek(fd, 0, SEEK_SET) != 0)
+    if (fd < 0 || file_io_write_all(fd, buf_bytes(&watch->batch)) || lseek(fd, 0, SEEK_SET) != 0)
         status = cmd_fail_reading(
             "watch", err_set_errno(&err, errno, "cannot pass the events to the command"), &err);
     else

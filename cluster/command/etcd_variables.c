@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cluster/command/terminal.h"
+#include "cluster/command/cmd.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -60,8 +60,7 @@ static void warn(const char *command, const char *name)
     for (size_t i = 0; i < ARRAY_COUNT(replacements); i++)
         if (strcmp(replacements[i].variable, name) == 0)
             option = replacements[i].option;
-    terminal_print_line(stderr, "concordfs %s: warning: the variable %s is ignored%s%s", command,
-                        name, *option ? "; use " : "", option);
+    cmd_warn(command, "the variable %s is ignored%s%s", name, *option ? "; use " : "", option);
 }
 
 void etcd_variables_warn(const char *command)

@@ -4,7 +4,7 @@
 #include <sys/sysmacros.h>
 
 #include "cluster/client/bounded.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/cmd.h"
 #include "cluster/platform/datadir.h"
 #include "cluster/platform/noted_mount.h"
 #include "proto/base/watcher.h"
@@ -65,8 +65,8 @@ char *lost_watches_find(const char *data)
 void lost_watches_warn(const char *command, const char *programs)
 {
     if (programs)
-        terminal_print_line(stderr,
-                            "concordfs %s: warning: these programs lose their inotify watches, and "
-                            "may miss all later changes; restart them after the next mount: %s",
-                            command, programs);
+        cmd_warn(command,
+                 "these programs lose their inotify watches, and may miss all later changes; "
+                 "restart them after the next mount: %s",
+                 programs);
 }

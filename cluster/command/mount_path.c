@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "cluster/command/cmd.h"
 #include "cluster/command/location.h"
-#include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 
@@ -56,11 +56,10 @@ bool mount_path_warn(const struct client *client, const char *command, struct by
     bool is_slip = begins_with_mountpoint(key) && mount_path_find_key(client, key, &meant) &&
                    !bytes_equal(key, buf_bytes(&meant));
     if (is_slip)
-        terminal_print_line(stderr,
-                            "concordfs %s: warning: \"%.*s\" is taken as a key, not as a path in "
-                            "the mount; did you mean \"%.*s\"?",
-                            command, (int)key.size, (const char *)key.data, (int)meant.size,
-                            meant.size ? (const char *)meant.data : "");
+        cmd_warn(command,
+                 "\"%.*s\" is taken as a key, not as a path in the mount; did you mean \"%.*s\"?",
+                 (int)key.size, (const char *)key.data, (int)meant.size,
+                 meant.size ? (const char *)meant.data : "");
     buf_release(&meant);
     return is_slip;
 }

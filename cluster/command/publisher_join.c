@@ -5,7 +5,6 @@
 
 #include "cluster/client/remote.h"
 #include "cluster/command/signals.h"
-#include "cluster/command/terminal.h"
 #include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/publish_link.h"
 #include "cluster/serve/join_source.h"
@@ -31,19 +30,17 @@ static void warn_of_other_clusters(const struct client *client, const char *comm
     const char *replaced = publish_link_other_cluster(client, true);
     const char *other = publish_link_other_cluster(client, false);
     if (publish_link_uses_copy(client))
-        terminal_print_line(stderr, "concordfs %s: warning: " CLUSTER_CHOICE_WARNING, command);
+        cmd_warn(command, CLUSTER_CHOICE_WARNING);
     else if (other)
-        terminal_print_line(
-            stderr,
-            "concordfs %s: warning: \"%s\" serves another cluster, a restored one or its "
-            "original, which gets no changes from here",
-            command, other);
+        cmd_warn(command,
+                 "\"%s\" serves another cluster, a restored one or its original, which gets no "
+                 "changes from here",
+                 other);
     if (replaced)
-        terminal_print_line(
-            stderr,
-            "concordfs %s: warning: \"%s\" serves a cluster that \"host adopt\" has "
-            "replaced; its hosts get no changes until you stop its members",
-            command, replaced);
+        cmd_warn(command,
+                 "\"%s\" serves a cluster that \"host adopt\" has replaced; its hosts get no "
+                 "changes until you stop its members",
+                 replaced);
 }
 
 int publisher_join(struct client *client, const char *command, const char *file, const char *data)

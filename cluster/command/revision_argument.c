@@ -193,10 +193,8 @@ static void mention_same_second(struct resolution *resolution, const struct when
 static enum err_code spare_younger(struct resolution *resolution, kv_time time,
                                    struct history_point *point, struct err *err)
 {
-    char local[LOCAL_TIME_SIZE];
-    struct history_result log;
     kv_rev selected = point->revision;
-    enum err_code code = wrong_clock_spare_younger(resolution->client, time, point, &log, err);
+    enum err_code code = wrong_clock_spare_younger(resolution->client, time, point, err);
     if (code || point->revision == selected)
         return code;
     resolution->result.is_lowered = true;
@@ -205,9 +203,7 @@ static enum err_code spare_younger(struct resolution *resolution, kv_time time,
         "a clock was wrong, so some versions that may be older than \"%s\" are NOT deleted; to "
         "delete them, and perhaps younger ones, give revision %" PRId64,
         resolution->text, selected);
-    return point->revision
-               ? ERR_OK
-               : explain_too_early(resolution->text, local_time_format(time, local), &log, err);
+    return point->revision ? ERR_OK : err_set(err, ERR_COMPACTED, "nothing was deleted");
 }
 
 static enum err_code resolve_time(struct resolution *resolution, const struct when *when)

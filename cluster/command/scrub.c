@@ -247,8 +247,7 @@ static int scrub(struct client *client, kv_rev revision, size_t unpacked_count,
     if (code)
         return cmd_fail("compact", code, &err);
     if (note_old_pins(client, revision, pins, &err))
-        terminal_print_line(stderr, "concordfs compact: warning: cannot list the pins again: %s",
-                            err.text);
+        cmd_warn("compact", "cannot list the pins again: %s", err.text);
     int status = finish(client, revision, unpacked_count);
     print_old_pins(pins);
     return status;

@@ -39,15 +39,13 @@ static enum err_code read_page(struct client *client, struct search *search, str
 }
 
 enum err_code wrong_clock_spare_younger(struct client *client, kv_time time,
-                                        struct history_point *point, struct history_result *ret_log,
-                                        struct err *err)
+                                        struct history_point *point, struct err *err)
 {
     struct search search = {.time = time, .safe = *point, .log.next = point->revision};
     enum err_code code = ERR_OK;
     while (!code && search.log.next)
         code = read_page(client, &search, err);
     *point = search.safe;
-    *ret_log = search.log;
     return code == ERR_COMPACTED ? ERR_OK : code; /* the rest has expired meanwhile */
 }
 

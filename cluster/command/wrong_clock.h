@@ -12,11 +12,9 @@
 
 /* *point is what time has selected. Moves it back to a revision that is certainly not younger: of
  * those before the first that is later than time, the one with the latest time. If there is none,
- * its revision becomes 0. Reads the whole log up to *point, and leaves the last page in *ret_log.
- * Errors: those of client_query_history. */
+ * its revision becomes 0. Reads the whole log up to *point. Errors: those of client_query_history. */
 enum err_code wrong_clock_spare_younger(struct client *client, kv_time time,
-                                        struct history_point *point, struct history_result *ret_log,
-                                        struct err *err) MUST_USE;
+                                        struct history_point *point, struct err *err) MUST_USE;
 /* Warns on stderr if selected follows a revision that is later than time. This is advice, so it
  * reads only one page of the log, and ignores errors. With time 0, it does nothing. */
 void wrong_clock_warn(struct client *client, const char *command, kv_time time, kv_rev selected);

@@ -11,6 +11,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
@@ -151,24 +152,14 @@ static enum err_code make_folder(const char *folder, int *ret_fd, struct err *er
     return code;
 }
 
-static bool write_all(int fd, struct bytes from)
-{
-    while (from.size) {
-        ssize_t count = write(fd, from.data, from.size);
-        if (count < 0 && errno != EINTR)
-            return false;
-        from = bytes_skip(from, count > 0 ? (size_t)count : 0);
-    }
-    return true;
-}
-
 static bool write_file(int folder, const char *name, struct bytes head, struct bytes content,
                        bool syncs)
 {
     int fd = openat(folder, name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0)
         return false;
-    bool ok = write_all(fd, head) && write_all(fd, content) && (!syncs || fsync(fd) == 0);
+    bool ok = !file_io_write_all(fd, head) && !file_io_write_all(fd, content) &&
+              (!syncs || fsync(fd) == 0);
     int error = errno;
     if (close(fd) != 0 && ok)
         return false;

@@ -203,11 +203,10 @@ static enum err_code salvage(const char *path, struct store **ret, struct err *e
     if (code)
         return err_wrap(err, code, "the backup is too damaged to be salvaged");
     size_t count = salvage_list_doubtful(*ret, print_doubtful);
-    terminal_print_line(
-        stderr,
-        "concordfs snapshot: warning: the backup is damaged; files that may be wrong or missing: "
-        "%zu. The others in the mount are intact; .snapshot was not checked",
-        count);
+    cmd_warn("snapshot",
+             "the backup is damaged; files that may be wrong or missing: %zu. The others in the "
+             "mount are intact; .snapshot was not checked",
+             count);
     return ERR_OK;
 }
 

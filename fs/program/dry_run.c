@@ -94,7 +94,7 @@ static void remove_folder(struct dry_run *self)
 {
     struct err err;
     if (self->folder && work_folder_remove(self->folder, &err) != ERR_OK)
-        terminal_print_line(stderr, "concordfs sync: warning: %s", err.text);
+        cmd_warn("sync", "%s", err.text);
     free(self->folder);
 }
 

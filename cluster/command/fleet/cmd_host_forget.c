@@ -156,10 +156,10 @@ static enum err_code forget_absent(struct host_admin *admin, const struct survey
         return code;
     (void)printf("forgot %zu host%s\n", count, host_admin_plural(count));
     if (doubtful)
-        terminal_print_line(stderr,
-                            "concordfs host: warning: %zu more may only be reconnecting, because a "
-                            "member has just started or failed; repeat the command in %d s",
-                            doubtful, STANDING_RECONNECT_MS / 1000);
+        cmd_warn("host",
+                 "%zu more may only be reconnecting, because a member has just started or failed; "
+                 "repeat the command in %d s",
+                 doubtful, STANDING_RECONNECT_MS / 1000);
     return ERR_OK;
 }
 

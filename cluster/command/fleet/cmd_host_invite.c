@@ -159,10 +159,9 @@ static void print_invitation(const struct host_invitation *invitation,
                             record->uses == 1 ? "" : "s", record->is_ephemeral ? " at a time" : "",
                             readable_utc(record->expires / NS_PER_S).text);
     if (has_open_clients)
-        terminal_print_line(stderr,
-                            "concordfs host: warning: the prefix does not limit a host that "
-                            "reaches a member's --listen-client, which is open to all: use "
-                            "\"concordfs auth enable\", --client-ca or a firewall");
+        cmd_warn("host",
+                 "the prefix does not limit a host that reaches a member's --listen-client, which "
+                 "is open to all: use \"concordfs auth enable\", --client-ca or a firewall");
 }
 
 /* A mistyped prefix would hide the local files of each host behind an empty tree. */
@@ -175,10 +174,10 @@ static void warn_if_empty(struct host_admin *admin, struct bytes prefix)
         .range = {.key = prefix, .range_end = buf_bytes(&end), .limit = 1, .keys_only = true}};
     if (client_call(&admin->client, &request, &admin->response, NULL) == ERR_OK &&
         admin->response.result.range.count == 0)
-        terminal_print_line(stderr,
-                            "concordfs host: warning: no file is below \"%.*s\" yet. A prefix is a "
-                            "key, such as \"/app/\" for the folder app of a mount",
-                            (int)prefix.size, (const char *)prefix.data);
+        cmd_warn("host",
+                 "no file is below \"%.*s\" yet. A prefix is a key, such as \"/app/\" for the "
+                 "folder app of a mount",
+                 (int)prefix.size, (const char *)prefix.data);
     buf_release(&end);
 }
 

@@ -8,7 +8,6 @@
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/fleet/host_local.h"
 #include "cluster/command/survey_format.h"
-#include "cluster/command/terminal.h"
 
 #define ACKNOWLEDGEMENT_MAX_MS 10000
 #define NAMES_MAX 10
@@ -56,10 +55,10 @@ static size_t select_hosts(struct survey *survey, const struct fleet_retry *retr
         host->is_ignored =
             !has_failed(host) || !fleet_retry_selects(retry, &host->record.id, host->record.group);
         if (!host->is_ignored && host->member_id)
-            terminal_print_line(stderr,
-                                "concordfs host: warning: the mount of member %s has failed; run "
-                                "\"concordfs host retry\" there, without a selection",
-                                host->record.name);
+            cmd_warn("host",
+                     "the mount of member %s has failed; run \"concordfs host retry\" there, "
+                     "without a selection",
+                     host->record.name);
         count += !host->is_ignored && !host->member_id;
     }
     return count;

@@ -5,7 +5,6 @@
 
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/fleet/host_publishers.h"
-#include "cluster/command/terminal.h"
 #include "cluster/fleet/lockout.h"
 
 struct invited {
@@ -146,11 +145,10 @@ static void print_revoked(const struct selection *selection, const struct fleet_
     (void)printf("revoked host %s\n", id);
     const struct invited *invited = find_invitation(selection, target->invitation);
     if (invited && invited->has_uses && invited->expires > host_admin_now())
-        terminal_print_line(stderr,
-                            "concordfs host: warning: it has an invitation with which it can enrol "
-                            "as a new host; \"concordfs host revoke --invitation %016" PRIx64
-                            "\" prevents that",
-                            invited->id);
+        cmd_warn("host",
+                 "it has an invitation with which it can enrol as a new host; \"concordfs host "
+                 "revoke --invitation %016" PRIx64 "\" prevents that",
+                 invited->id);
 }
 
 static enum err_code revoke_host(struct host_admin *admin, const struct selection *selection)
@@ -186,11 +184,10 @@ static enum err_code revoke_invited(struct host_admin *admin, const struct selec
                  host_admin_plural(hosts));
     (void)fflush(stdout);
     if (hosts)
-        terminal_print_line(stderr,
-                            "concordfs host: warning: its hosts still get every change. "
-                            "\"concordfs host list --long --invitation %016" PRIx64
-                            "\" shows them, and this command with --with-hosts revokes them",
-                            id);
+        cmd_warn("host",
+                 "its hosts still get every change. \"concordfs host list --long --invitation "
+                 "%016" PRIx64 "\" shows them, and this command with --with-hosts revokes them",
+                 id);
     return ERR_OK;
 }
 

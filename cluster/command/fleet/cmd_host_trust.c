@@ -92,11 +92,10 @@ static void print_stranded(const struct survey *survey, kv_time announced)
     for (size_t i = 0; i < survey->host_count; i++)
         count += may_lack_key(survey, &survey->hosts[i], announced);
     if (count)
-        terminal_print_line(
-            stderr,
-            "concordfs host: warning: %zu host%s may have missed the new key. Such a host is "
-            "locked out with old files until it is restarted with a new invitation (--join):",
-            count, host_admin_plural(count));
+        cmd_warn("host",
+                 "%zu host%s may have missed the new key. Such a host is locked out with old files "
+                 "until it is restarted with a new invitation (--join):",
+                 count, host_admin_plural(count));
     for (size_t i = 0; i < survey->host_count; i++) {
         const struct survey_host *host = &survey->hosts[i];
         char id[MEMBER_KEY_TEXT_SIZE];
@@ -116,10 +115,10 @@ static void warn_of_stranded(struct host_admin *admin, kv_time announced)
         survey_sort(survey);
         print_stranded(survey, announced);
     } else {
-        terminal_print_line(stderr,
-                            "concordfs host: warning: cannot tell which hosts have missed the new "
-                            "key; look for them in \"concordfs host list\": %s",
-                            admin->err.text);
+        cmd_warn("host",
+                 "cannot tell which hosts have missed the new key; look for them in \"concordfs "
+                 "host list\": %s",
+                 admin->err.text);
     }
     survey_free(survey);
 }

@@ -249,9 +249,8 @@ static void warn_of_missing_pin(struct invocation *invocation, const struct roll
     if (!staged_files_explain_missing_pin(&invocation->client, view, &text))
         return;
     (void)fflush(stdout);
-    terminal_print_line(stderr, "concordfs rollout: warning: \"%s\": %.*s",
-                        rollout_path(invocation, view->folder), (int)text.size,
-                        (const char *)text.data);
+    cmd_warn("rollout", "\"%s\": %.*s", rollout_path(invocation, view->folder), (int)text.size,
+             (const char *)text.data);
     buf_release(&text);
 }
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "cluster/command/rollout_view.h"
-#include "cluster/command/terminal.h"
 #include "proto/level.h"
 #include "proto/publisher.h"
 
@@ -78,10 +77,10 @@ static void warn_of_rollouts(struct host_admin *admin, struct bytes prefixes)
     for (size_t i = 0; i < overview.count; i++) {
         const struct rollout_view *view = &overview.views[i];
         if (rollout_view_base(view) && overlaps_any(view->folder, prefixes))
-            terminal_print_line(stderr,
-                                "concordfs host: warning: \"%.*s\" has unconfirmed changes, which "
-                                "may be the credential's; \"concordfs rollout abort\" stops them",
-                                (int)view->folder.size, (const char *)view->folder.data);
+            cmd_warn("host",
+                     "\"%.*s\" has unconfirmed changes, which may be the credential's; \"concordfs "
+                     "rollout abort\" stops them",
+                     (int)view->folder.size, (const char *)view->folder.data);
     }
     rollout_overview_release(&overview);
 }

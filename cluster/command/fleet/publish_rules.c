@@ -96,11 +96,10 @@ static void warn_of_unmatched(const struct source_tree *source, const struct wri
         const struct sync_rule *rule = &written->rules.items[i];
         if (matches_any(source, written->folder, rule))
             continue;
-        terminal_print_line(stderr,
-                            "concordfs publish: warning: %s, line %u matches nothing that is "
-                            "published, unless a renderer produces it; a pattern with / begins at "
-                            "the folder of the rules",
-                            written->path, rule->line);
+        cmd_warn("publish",
+                 "%s, line %u matches nothing that is published, unless a renderer produces it; a "
+                 "pattern with / begins at the folder of the rules",
+                 written->path, rule->line);
         count++;
     }
 }
@@ -138,15 +137,14 @@ static void warn_of_changed_seeds(const struct publish_plan *plan,
         const char *path = publish_plan_source(plan, change->key)->path;
         if (is_seed(&written->rules, written->folder, path) &&
             !is_seed(&replaced, written->folder, path) && ++count <= NAMED_MAX)
-            terminal_print_line(stderr,
-                                "concordfs publish: warning: %s changes and becomes a seed at "
-                                "once, so hosts that have it never get this change; publish it "
-                                "without \"seed\", and add that word when all hosts have it",
-                                path);
+            cmd_warn(
+                "publish",
+                "%s changes and becomes a seed at once, so hosts that have it never get this "
+                "change; publish it without \"seed\", and add that word when all hosts have it",
+                path);
     }
     if (count > NAMED_MAX)
-        terminal_print_line(stderr, "concordfs publish: warning: so do %zu more",
-                            count - NAMED_MAX);
+        cmd_warn("publish", "so do %zu more", count - NAMED_MAX);
     sync_rules_release(&replaced);
 }
 
@@ -174,10 +172,10 @@ static void warn_of_reserved_names(const struct source_tree *source)
             !bytes_starts_with(bytes_skip(path, folder.size), BYTES_LITERAL(SYNC_RULES_NAME)) ||
             (!S_ISDIR(entry->status.st_mode) && history_is_swap_file(path)))
             continue;
-        terminal_print_line(stderr,
-                            "concordfs publish: warning: %s has a reserved name, so sync clients "
-                            "reject every change while it is published; remove it from SOURCE",
-                            entry->path);
+        cmd_warn("publish",
+                 "%s has a reserved name, so sync clients reject every change while it is "
+                 "published; remove it from SOURCE",
+                 entry->path);
         count++;
     }
 }
@@ -189,8 +187,7 @@ static void warn_of_excluded_rules(const struct source_tree *source)
             return;
     char *top_rules = mem_xformat("%s/" SYNC_RULES_NAME, source->root);
     if (access(top_rules, F_OK) == 0)
-        terminal_print_line(stderr, "concordfs publish: warning: --exclude leaves out %s",
-                            top_rules);
+        cmd_warn("publish", "--exclude leaves out %s", top_rules);
     free(top_rules);
 }
 

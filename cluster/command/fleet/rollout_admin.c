@@ -11,7 +11,6 @@
 #include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/fleet/staged_files.h"
 #include "cluster/command/survey.h"
-#include "cluster/command/terminal.h"
 #include "cluster/fleet/fleet_txn.h"
 #include "cluster/fleet/rollout/extent.h"
 #include "proto/base/units.h"
@@ -226,22 +225,19 @@ static void warn_of_hosts(struct invocation *invocation, const struct rollout_po
     const char *command = invocation->command, *path = invocation_path(invocation);
     for (size_t i = 0; i < survey->host_count; i++)
         if (survey->hosts[i].member_id)
-            terminal_print_line(stderr,
-                                "concordfs %s: warning: the mount of the member %s has "
-                                "--on-change, and gets every change at once",
-                                command, survey->hosts[i].record.name);
+            cmd_warn(command,
+                     "the mount of the member %s has --on-change, and gets every change at once",
+                     survey->hosts[i].record.name);
     if (!has_client_mount(survey, NULL))
-        terminal_print_line(stderr,
-                            "concordfs %s: warning: no host mounts \"%s\" yet; its changes stay "
-                            "unconfirmed until one does",
-                            command, path);
+        cmd_warn(command, "no host mounts \"%s\" yet; its changes stay unconfirmed until one does",
+                 path);
     for (size_t i = 0; i < given->step_count; i++)
         if (given->steps[i].kind == ROLLOUT_STEP_GROUP &&
             !has_client_mount(survey, given->steps[i].group))
-            terminal_print_line(stderr,
-                                "concordfs %s: warning: no host of the group \"%s\" mounts \"%s\"; "
-                                "\"concordfs host list\" shows the groups",
-                                command, given->steps[i].group, path);
+            cmd_warn(command,
+                     "no host of the group \"%s\" mounts \"%s\"; \"concordfs host list\" shows the "
+                     "groups",
+                     given->steps[i].group, path);
 }
 
 static void warn_of_percentage(const struct invocation *invocation, struct bytes folder,
@@ -251,8 +247,7 @@ static void warn_of_percentage(const struct invocation *invocation, struct bytes
     if (!given->max_failures_percent || policy_allowed_failures(given, folder, &survey->view))
         return;
     policy_format_allowed_failures(given, folder, &survey->view, &text);
-    terminal_print_line(stderr, "concordfs %s: warning: --max-failures %.*s", invocation->command,
-                        (int)text.size, (const char *)text.data);
+    cmd_warn(invocation->command, "--max-failures %.*s", (int)text.size, (const char *)text.data);
     buf_release(&text);
 }
 

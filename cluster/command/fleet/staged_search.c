@@ -1,8 +1,8 @@
 #include "cluster/command/fleet/staged_search.h"
 
+#include "cluster/command/cmd.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/progress.h"
-#include "cluster/command/terminal.h"
 
 static bool concerns_host(const struct survey *survey, struct bytes folder)
 {
@@ -67,8 +67,7 @@ static void warn_of_undo(const struct host_wait *wait, const struct staged_chang
         return;
     rollout_format_result(last, &text);
     progress_clear();
-    terminal_print_line(stderr, "concordfs %s: warning: %.*s", wait->command, (int)text.size,
-                        (const char *)text.data);
+    cmd_warn(wait->command, "%.*s", (int)text.size, (const char *)text.data);
     buf_release(&text);
 }
 
