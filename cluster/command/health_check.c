@@ -27,7 +27,7 @@
 #define HEALTHY "healthy: "
 #define UNHEALTHY "unhealthy: "
 #define WAITING "waiting: " /* begins a packet of the child that explains a later timeout */
-#define LOG "log: "         /* begins a packet of the child with health_verdict.log */
+#define ADVICE "advice: "   /* begins a packet of the child with health_verdict.advice */
 #define FIELDS "fields: "   /* begins a packet of the child with the result of format_fields */
 
 /* Appends the line of status with that name, if it says anything. */
@@ -208,7 +208,7 @@ static void announce_log(const char *place)
     char *folder = NULL;
     if (client_find_stopped(place, &folder, &(struct err){0}) == ERR_OK &&
         (datadir_may_have_identity(folder) || datadir_is_of_client(folder)))
-        dprintf(STDOUT_FILENO, LOG "%s/log", folder);
+        dprintf(STDOUT_FILENO, ADVICE "see \"%s/log\", or the journal", folder);
     free(folder);
 }
 
@@ -267,7 +267,7 @@ static const char *after(const char *text, const char *prefix)
 }
 
 /* Receives the verdict from the child, or makes one after the timeout. It fills in the fields
- * and the log of ret if the child sends them. */
+ * and the advice of ret if the child sends them. */
 static void await_verdict(int fd, int timeout_ms, char line[HEALTH_LINE_SIZE],
                           struct health_verdict *ret)
 {
@@ -280,8 +280,9 @@ static void await_verdict(int fd, int timeout_ms, char line[HEALTH_LINE_SIZE],
         const char *json = after(packet, FIELDS), *delay = after(packet, WAITING);
         if (json) {
             buf_assign(&ret->fields, bytes_of_text(json));
-        } else if (after(packet, LOG)) {
-            snprintf(ret->log, sizeof ret->log, "%.*s", HEALTH_LINE_SIZE - 1, packet + strlen(LOG));
+        } else if (after(packet, ADVICE)) {
+            snprintf(ret->advice, sizeof ret->advice, "%.*s", HEALTH_LINE_SIZE - 1,
+                     packet + strlen(ADVICE));
         } else if (delay) {
             snprintf(reason, sizeof(reason), ": %.*s", (int)sizeof(reason) - 3, delay);
         } else {

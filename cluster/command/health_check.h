@@ -20,7 +20,7 @@ struct health_demands {
 struct health_verdict {
     bool is_healthy;
     char reason[HEALTH_LINE_SIZE]; /* not escaped */
-    char log[HEALTH_LINE_SIZE];    /* the path of the log of a daemon that has ended, or "" */
+    char advice[HEALTH_LINE_SIZE]; /* names the log of a daemon that has ended, or is empty */
     struct buf fields;             /* values of the status, as members of a JSON object */
 };
 

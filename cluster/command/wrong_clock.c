@@ -6,6 +6,8 @@
 #include "cluster/command/cmd.h"
 #include "proto/base/limits.h"
 
+#define SKEW_NS (600 * NS_PER_S) /* the clocks of two leaders may differ that much */
+
 struct search {
     kv_time time;
     struct history_point safe;
@@ -31,7 +33,7 @@ static enum err_code read_page(struct client *client, struct search *search, str
         if (older.time > search->time) {
             search->younger = older.revision;
             search->safe = (struct history_point){0};
-        } else if (older.time > search->safe.time) {
+        } else if (!search->safe.revision || older.time > search->safe.time + SKEW_NS) {
             search->safe = (struct history_point){.revision = older.revision, .time = older.time};
         }
     }

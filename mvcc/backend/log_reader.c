@@ -5,8 +5,8 @@
 
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/file_io.h"
 
-#define READ_SIZE 65536
 #define BLOCK_SIZE 32768
 #define FRAGMENT_HEAD 7
 #define BATCH_HEAD 12 /* sequence number and count */
@@ -20,13 +20,9 @@ bool log_reader_load(int folder, const char *path, struct buf *ret)
     int fd = openat(folder, path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return false;
-    ssize_t count = 0;
-    do {
-        ret->size += (size_t)count;
-        buf_reserve(ret, READ_SIZE);
-    } while ((count = read(fd, ret->data + ret->size, READ_SIZE)) > 0);
+    int error = file_io_read_all(fd, ret);
     close(fd);
-    return count == 0;
+    return !error;
 }
 
 /* LevelDB rotates each checksum right by 15 bits and adds a constant before it stores it. */

@@ -7,6 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/base/file_io.h"
+
 #define READ_SIZE 65536
 
 /* ---- a whole text is added or removed; this saves a process for each such file ---- */
@@ -43,17 +45,12 @@ static void append_whole(struct bytes text, uint8_t sign, struct buf *ret)
 static int memory_file(struct bytes content)
 {
     int fd = memfd_create("concordfs-diff", 0);
-    while (fd >= 0 && content.size) {
-        ssize_t written = write(fd, content.data, content.size);
-        if (written < 0) {
-            int saved = errno;
-            close(fd);
-            errno = saved;
-            return -1;
-        }
-        content = bytes_skip(content, (size_t)written);
-    }
-    return fd;
+    int error = fd < 0 ? 0 : file_io_write_all(fd, content);
+    if (!error)
+        return fd;
+    close(fd);
+    errno = error;
+    return -1;
 }
 
 static enum err_code run_diff(int before_fd, int after_fd, int output_fd, struct err *err)
