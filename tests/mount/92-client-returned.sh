@@ -2,6 +2,7 @@
 # A file is moved out of a client mount's folder and back while it is open. It then has its link
 # again, a new watch hears its changes, and a bind mount of it follows them.
 # A daemon that cannot read every process replays all changes, so the test has its own PIDs too.
+# shellcheck disable=SC2016
 [ -n "${IS_APART-}" ] || ! unshare -mnpf true 2>/dev/null ||
     IS_APART=yes exec unshare -mnpf --mount-proc --kill-child sh -c 'sh "$0"; exit' "$0"
 # shellcheck source=tests/mount/lib.sh
