@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cluster/command/cmd.h"
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/proc_self.h"
@@ -22,13 +23,6 @@ static enum err_code fail(const struct backup_file *file, int error, struct err 
 {
     return err_set(err, error == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: \"%s\"", strerror(error),
                    file->name);
-}
-
-static bool is_same_file(int fd, const struct stat *other)
-{
-    struct stat status;
-    return fstat(fd, &status) == 0 && status.st_dev == other->st_dev &&
-           status.st_ino == other->st_ino;
 }
 
 static char *folder_of(const char *path)
@@ -132,7 +126,7 @@ static void open_descriptor(struct backup_file *file)
     struct stat status;
     long long fd;
     if (cmd_parse_number(slash ? slash + 1 : path, 0, INT_MAX, &fd) == ERR_OK &&
-        stat(path, &status) == 0 && is_same_file((int)fd, &status))
+        stat(path, &status) == 0 && file_io_is_same((int)fd, &status))
         file->fd = duplicate((int)fd);
     else
         open_as(file, path, O_WRONLY);
@@ -182,7 +176,7 @@ void backup_file_init_in(struct backup_file *ret, const char *folder)
 bool backup_file_shares(const struct backup_file *file, int fd)
 {
     struct stat status;
-    return fstat(fd, &status) == 0 && is_same_file(file->fd, &status);
+    return fstat(fd, &status) == 0 && file_io_is_same(file->fd, &status);
 }
 
 bool backup_file_is_durable(const struct backup_file *file)

@@ -57,8 +57,7 @@ struct command_line {
     int action;             /* index in the command's actions; -1: none is given */
     int count;              /* of the operands after the action */
     char **words;           /* these operands, in argv */
-    bool
-        has_option_in_command; /* an option followed the start of a COMMAND operand, and may be meant for that */
+    bool has_option_in_command; /* it followed a COMMAND operand, and may be meant for that */
     struct arena arena;     /* lives until the command returns */
 };
 
@@ -77,8 +76,7 @@ struct command {
     int operands_max;       /* more are refused */
     bool takes_place;       /* an operand is the same as --data */
     bool takes_command;     /* the operands after the first are a command line, also without "--" */
-    bool
-        always_logs_in; /* it uses etcd's API even with the local member, so --user counts without --endpoints */
+    bool always_logs_in;    /* it uses etcd's API, and so --user, even without --endpoints */
     struct cmd_actions actions;
     const char *unknown_action;     /* begins the error message; NULL: "unknown action" */
     /* Runs in place of options_parse, and calls it; may be NULL. After a failure, state owns nothing. */

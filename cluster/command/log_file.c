@@ -6,16 +6,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 
 #define LOG_SIZE_MAX ((off_t)MIB)
-
-static bool is_standard_error(const struct stat *file)
-{
-    struct stat own;
-    return fstat(STDERR_FILENO, &own) == 0 && own.st_dev == file->st_dev &&
-           own.st_ino == file->st_ino;
-}
 
 /* Does not rotate a symbolic link, because that leads to a file that somebody else manages. */
 static bool rotate(int folder)
@@ -30,7 +24,7 @@ static bool attach(int folder)
     struct stat log;
     bool exists = fstatat(folder, "log", &log, 0) == 0;
     bool is_rotated = exists && log.st_size > LOG_SIZE_MAX && rotate(folder);
-    if (exists && !is_rotated && is_standard_error(&log))
+    if (exists && !is_rotated && file_io_is_same(STDERR_FILENO, &log))
         return true;
     int fd = openat(folder, "log", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (fd < 0)

@@ -289,8 +289,7 @@ int scrub_run(struct client *client, const char *when, bool is_sure)
     }
     if (found.is_lowered) {
         fputs("concordfs compact: a secret may NOT have been erased, because a clock was wrong. "
-              "Scrub "
-              "again with the revision that is named above.\n",
+              "Scrub again with the revision that is named above.\n",
               stderr);
         status = CMD_FAILED;
     }

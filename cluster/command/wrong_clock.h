@@ -11,8 +11,9 @@
 #include "cluster/client/client.h"
 
 /* *point is what time has selected. Moves it back to a revision that is certainly not younger: of
- * those before the first that is later than time, the one with the latest time, but for small steps back. If there is none,
- * its revision becomes 0. Reads the whole log up to *point. Errors: those of client_query_history. */
+ * those before the first that is later than time, the one with the latest time. Steps back of a few
+ * minutes do not count. If there is none, its revision becomes 0. Reads the whole log up to *point.
+ * Errors: those of client_query_history. */
 enum err_code wrong_clock_spare_younger(struct client *client, kv_time time,
                                         struct history_point *point, struct err *err) MUST_USE;
 /* Warns on stderr if selected follows a revision that is later than time. This is advice, so it

@@ -3,8 +3,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "proto/base/file_io.h"
 #include "fs/sync/install_plan.h"
+#include "proto/base/file_io.h"
 
 /* Follows one side through the ordered paths of a plan. */
 struct privacy {

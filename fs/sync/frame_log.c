@@ -5,9 +5,9 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "proto/base/file_io.h"
 #include "fs/hook/state_frame.h"
 #include "proto/base/check.h"
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 
 #define OBSOLETE_BYTES_MIN ((uint64_t)64 * KIB)

@@ -2,9 +2,9 @@
 
 #include <errno.h>
 
-#include "proto/base/file_io.h"
 #include "fs/sync/flusher.h"
 #include "fs/sync/install_stage.h"
+#include "proto/base/file_io.h"
 #include "proto/base/libc.h"
 
 /* Functions of type int return 0 or an errno. */

@@ -12,7 +12,6 @@
 #include "fs/sync/forecast.h"
 #include "fs/sync/install_commit.h"
 #include "fs/sync/install_copies.h"
-#include "proto/base/file_io.h"
 #include "fs/sync/install_loans.h"
 #include "fs/sync/install_modes.h"
 #include "fs/sync/install_peers.h"
@@ -23,6 +22,7 @@
 #include "fs/sync/install_strays.h"
 #include "fs/sync/lockouts.h"
 #include "fs/sync/trusted_path.h"
+#include "proto/base/file_io.h"
 
 static enum err_code create_data_folder(const char *path, struct err *err)
 {

@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "proto/base/file_io.h"
 #include "fs/sync/flusher.h"
 #include "fs/sync/folder_visit.h"
 #include "proto/base/check.h"
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 

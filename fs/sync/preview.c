@@ -23,11 +23,11 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "proto/base/file_io.h"
 #include "fs/hook/overlay.h"
 #include "fs/kernel/remount.h"
 #include "fs/sync/folder_visit.h"
 #include "fs/sync/work_folder.h"
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"

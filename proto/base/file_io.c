@@ -53,6 +53,12 @@ int file_io_write_all(int fd, struct bytes content)
     return 0;
 }
 
+bool file_io_is_same(int fd, const struct stat *file)
+{
+    struct stat own;
+    return fstat(fd, &own) == 0 && own.st_dev == file->st_dev && own.st_ino == file->st_ino;
+}
+
 int file_io_flush(const char *folder, const char *name)
 {
     int fd = file_io_open(folder, name, O_RDONLY);

@@ -3,6 +3,8 @@
 #ifndef PROTO_BASE_FILE_IO_H
 #define PROTO_BASE_FILE_IO_H
 
+#include <sys/stat.h>
+
 #include "proto/base/bytes.h"
 
 /* These append the rest of the file to ret. After an error, ret has what was read until then. */
@@ -10,6 +12,8 @@ int file_io_read_all(int fd, struct buf *ret);
 int file_io_load(const char *folder, const char *name, struct buf *ret);
 
 int file_io_write_all(int fd, struct bytes content);
+/* Unlike the others, returns true if fd is open on the file that has this status. */
+bool file_io_is_same(int fd, const struct stat *file);
 
 /* Opens a file without following a symbolic link. A new file gets mode 0600. Unlike the other
  * functions, it returns a descriptor, or -1 with errno. */

@@ -91,7 +91,7 @@ static void advise_of_sync_client(struct err *err)
     struct running_syncs running;
     struct buf word = {0};
     running_syncs_read(&running);
-    if (running.count && strstr(err->text, CLIENT_NONE_FOUND)) {
+    if (running.count) {
         terminal_shell_word(running.clients[0].directory, &word);
         err_set(err, ERR_NO_LEADER,
                 "no member runs here; a sync client needs its folder, as in: concordfs status%.*s",
@@ -111,7 +111,7 @@ static int ask_status(const struct remote_options *where, bool is_json, bool is_
     struct err err = {0};
     struct socket_request request = {.kind = SOCKET_STATUS};
     enum err_code code = client_open_at(&client, where, &err);
-    if (code == ERR_NO_LEADER && !where->endpoints && !where->data)
+    if (code == ERR_NO_LEADER && !where->endpoints && strstr(err.text, CLIENT_NONE_FOUND))
         advise_of_sync_client(&err);
     if (code == ERR_OK)
         code = client_call(&client, &request, &response, &err);
