@@ -4,8 +4,8 @@
  *     WAITING -> CONNECTING -> CONNECTED -> ESTABLISHED
  *
  * A failure or a restart leads from each of these to WAITING, and grpc_link_close to CLOSING.
- * A round is one failed attempt for each address. The pause grows with each round, and with each
- * established connection that is lost within ten seconds.
+ * A round is one failed attempt for each address, and a few more while a lookup is running. The
+ * pause grows with each round, and with each established connection that is lost within ten seconds.
  *
  * Invariants
  *   - There is a connection exactly in CONNECTING, CONNECTED and ESTABLISHED. Its calls, timeout

@@ -375,7 +375,9 @@ void tls_expect_host(SSL *ssl, const char *host)
 
 void tls_explain(const SSL *ssl, char *to, size_t room)
 {
-    long verdict = SSL_get_verify_result(ssl);
+    /* A certificate that was accepted despite its verdict does not explain a later error. */
+    bool is_rejected = ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_CERTIFICATE_VERIFY_FAILED;
+    long verdict = is_rejected ? SSL_get_verify_result(ssl) : X509_V_OK;
     snprintf(to, room, "%s",
              verdict == X509_V_OK ? reason() : X509_verify_cert_error_string(verdict));
 }

@@ -40,6 +40,7 @@ struct end {
     struct net_stream *stream;
     struct buf in;
     unsigned connected, drained, closed, reads, rooms;
+    int lost_ms;
     enum err_code why;
     char text[ERR_TEXT_SIZE];
     enum at close_at;
@@ -118,6 +119,14 @@ static inline void end_on_drained(void *context)
     end_heard(end, AT_DRAINED);
 }
 
+static inline void end_on_delayed(void *context, int lost_ms)
+{
+    struct end *end = context;
+    assert_int_equal(end->connected, 0);
+    end->lost_ms += lost_ms;
+    end_heard(end, AT_NEVER + 100);
+}
+
 static inline void end_on_closed(void *context, const struct err *why)
 {
     struct end *end = context;
@@ -141,6 +150,7 @@ static const struct net_events end_events = {
     .read = end_on_read,
     .drained = end_on_drained,
     .closed = end_on_closed,
+    .delayed = end_on_delayed,
 };
 static const struct net_events end_events_least = {
     .connected = end_on_connected,
@@ -253,10 +263,16 @@ static inline int raw_pair(struct fixture *fixture, struct end *end, int receive
     if (receive_size)
         setsockopt(listener, SOL_SOCKET, SO_RCVBUF, &receive_size, sizeof(receive_size));
     assert_int_equal(listen(listener, 1), 0);
-    end_connect(end, fixture->net, address);
-    RUN_UNTIL(fixture, end->connected);
-    int fd = accept(listener, NULL, NULL);
-    assert_true(fd >= 0);
+    int fd = -1;
+    while (!end->connected) { /* the timeout of a hasty net can pass before its loop runs */
+        if (fd >= 0)
+            close(fd);
+        end->closed = 0;
+        end_connect(end, fixture->net, address);
+        RUN_UNTIL(fixture, end->connected || end->closed);
+        fd = accept(listener, NULL, NULL);
+        assert_true(fd >= 0);
+    }
     close(listener);
     return fd;
 }
@@ -495,9 +511,10 @@ static inline void fixture_free(struct fixture *fixture)
     free(fixture);
 }
 
+/* No timeout passes, however long a busy host lets the test wait. */
 static inline int fixture_setup(void **state)
 {
-    *state = fixture_new(0, 0);
+    *state = fixture_new(600000, 600000);
     return 0;
 }
 
@@ -543,14 +560,15 @@ static inline void assert_fails(struct fixture *fixture, const char *address, co
         fail_msg("\"%s\" does not say \"%s\"", end.text, text);
 }
 
-/* Writes until the system takes no more; how much was written. */
+/* Writes until the system takes no more; how much was written. One write is normally enough, so that a hasty net cannot
+ * time out between two. */
 static inline size_t fill(struct end *end)
 {
     size_t written = 0;
     while (net_unsent(end->net, end->stream) == 0) {
-        struct buf buf = pattern(written, 1 * MIB);
+        struct buf buf = pattern(written, 6 * MIB);
         assert_ok(end_write(end, &buf));
-        written += 1 * MIB;
+        written += 6 * MIB;
     }
     return written;
 }

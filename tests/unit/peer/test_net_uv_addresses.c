@@ -174,6 +174,9 @@ static void test_a_silent_address_does_not_hide_the_next(void **state)
     snprintf(address, sizeof(address), "second.test:%u", net_uv_port(hall.listener));
     end_connect(&end, fixture->net, address);
     RUN_UNTIL(fixture, end.connected && hall.count);
+    assert_true(end.lost_ms >= 200); /* the turn of the first address */
+    assert_string_equal(net_address(fixture->net, end.stream), address);
+    assert_string_equal(net_numeric_address(fixture->net, end.stream), hall.address);
     end_finish(fixture, &end);
     hall_finish(fixture, &hall);
     close(waiting);
@@ -229,6 +232,34 @@ static void test_a_late_answer_is_for_the_next_who_asks(void **state)
     end_finish(fixture, &end);
     end_finish(fixture, &fresh);
     RUN_UNTIL(fixture, hall.count == 2);
+    hall_finish(fixture, &hall);
+}
+
+/* The stream that gets it may be near its own deadline, so the next one need not ask again. */
+static void test_a_late_answer_is_kept_although_a_stream_has_joined(void **state)
+{
+    struct fixture *fixture = *state;
+    struct hall hall = {0};
+    struct end first = {0}, joined = {0}, next = {0};
+    char address[64];
+    hall_open(&hall, fixture->net, "127.0.0.1", 2);
+    snprintf(address, sizeof(address), "gate.test:%u", net_uv_port(hall.listener));
+    end_connect(&first, fixture->net, address);
+    end_finish(fixture, &first);
+    end_connect(&joined, fixture->net, address);
+    gate_await(1);
+    assert_true(net_uv_is_looking_up(fixture->net));
+    usleep(20000);
+    gate_set(true);
+    RUN_UNTIL(fixture, joined.connected);
+    assert_false(net_uv_is_looking_up(fixture->net));
+    assert_true(joined.lost_ms >= 10); /* the loop's clock is coarse */
+    end_connect(&next, fixture->net, address);
+    RUN_UNTIL(fixture, next.connected && hall.count == 2);
+    assert_int_equal(names_asked, 1);
+    assert_int_equal(next.lost_ms, 0);
+    end_finish(fixture, &joined);
+    end_finish(fixture, &next);
     hall_finish(fixture, &hall);
 }
 
@@ -482,6 +513,7 @@ int main(void)
         HASTY(test_a_silent_address_does_not_hide_the_next),
         TEST(test_a_name_is_looked_up_once_for_all_who_ask),
         HASTY(test_a_late_answer_is_for_the_next_who_asks),
+        TEST(test_a_late_answer_is_kept_although_a_stream_has_joined),
         TEST(test_a_late_answer_that_nobody_asks_for),
         TEST(test_names_that_hang_delay_no_other),
         TEST(test_whoever_is_not_accepted_is_told),
