@@ -25,6 +25,7 @@ include tests/sync.mk
 include tests/sim.mk
 include tests/etcd.mk
 include tests/long.mk
+include tests/networks.mk
 include tests/systems.mk
 include tests/bench.mk
 

@@ -103,6 +103,7 @@ LONG_TESTS = \
 	tests/script/habits \
 	tests/script/wrong-clock \
 	tests/script/join-repeated \
+	tests/networks/check.sh \
 	tests/script/history-undo \
 	tests/script/publish-guard \
 	tests/script/publish-join \
