@@ -11,7 +11,7 @@ libfs_a_SOURCES += \
 	fs/tree/interrupt.h fs/tree/kernel.h \
 	fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
-	fs/tree/capability.c fs/tree/capability.h \
+	fs/tree/capability.c fs/tree/capability.h fs/tree/yama.c fs/tree/yama.h \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
 	fs/tree/mount_lease.c fs/tree/mount_lease.h \
 	fs/tree/descriptors.c fs/tree/descriptors.h fs/tree/killed.c fs/tree/killed.h \

@@ -8,6 +8,24 @@
  *   - the id is 0, or /proc is missing or belongs to another PID namespace;
  *   - this process is out of descriptors or memory.
  *
+ * Some reads wait for a lock of that process. If its holder waits for our mount, and the loop is
+ * the reader, both hang. Check each new read against this table:
+ *
+ *   entry                   its lock            is held while the process waits for a mount in
+ *   cmdline, environ, mem,  mmap_lock           a page fault or munmap(2) of any thread; a child of
+ *   maps; a refusal of Yama                     vfork(2) shares it. Never read these on the loop
+ *   syscall (A, B); stat,   exec_update_lock    a close within execve(2). So read them only of a
+ *   all links (B)                               caller whose request is no FLUSH, and for no page
+ *   fdinfo of an epoll      its mutex           a POLL. Read only that of a descriptor with a path
+ *   fdinfo of an inotify    its mutex           read only by a thread for which no request waits
+ *   status, statm, comm, loginuid, the id maps, mountinfo, children, and the names and modes in fd
+ *   and task wait for no process
+ *
+ * A are kernels before 6.1.178 and the early 6.12. B are Debian's 6.1.178 to .188, and 6.12 shortly
+ * before .111. Later kernels close before they take that lock, so a test there proves nothing of it.
+ * Two waits remain, each for a rare program: an epoll's fdinfo within execve (descriptors.c), and
+ * on B the stat of a caller whose read-ahead comes late (process.c).
+ *
  * An id names a process or a thread. Any thread may call these functions.
  */
 #ifndef PROTO_BASE_PROC_H
