@@ -104,6 +104,19 @@ daemon=
 is "what was mounted in its place" "$(mounts | cut -d ' ' -f 1)" other
 umount -l "$work/second" "$mnt"
 
+# So does an open file after -l. A copy of the data folder then lacks its later saves.
+start_mount
+exec 7>"$mnt/held"
+ends 0 "$program" umount -l "$mnt" 7>&-
+holds "the warning of umount -l" "$(cat "$work/err")" "still runs"
+cp -a "$data" "$work/copy"
+ends 1 "$program" mount --data "$work/copy" "$mnt" 7>&-
+holds "the refusal of a copy" "$(cat "$work/err")" "was copied while that process ran"
+exec 7>&-
+wait "$daemon" || wrong "the daemon ended with $?"
+daemon=
+rm -r "$work/copy"
+
 # Unmounted, by either command, and mounted at once.
 for round in 1 2 3 4 5 6; do
     silent "mount $round" "$program" mount --data "$data" "$mnt"

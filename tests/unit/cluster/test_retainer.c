@@ -149,6 +149,31 @@ static void history_is_kept_for_its_time(void **state)
     assert_int_equal(history_of(fixture).floor, store_revision(node_store(fixture->node)));
 }
 
+/* Returns true if the setting typed deletes a version of a day ago at once. */
+static bool applies_at_once(struct fixture *fixture, const char *typed)
+{
+    set(fixture, "history", "30d");
+    put_now(fixture, "/a", "1");
+    put_now(fixture, "/a", "2");
+    kv_rev replaced = store_revision(node_store(fixture->node));
+    sleep_through(fixture, 86400 * NS_PER_S);
+    set(fixture, "history", typed);
+    sleep_through(fixture, 580 * NS_PER_S);
+    bool is_deleted = history_of(fixture).floor >= replaced;
+    sleep_through(fixture, 600 * NS_PER_S);
+    assert_true(history_of(fixture).floor >= replaced);
+    return is_deleted;
+}
+
+static void a_history_that_may_mean_days_waits_ten_minutes(void **state)
+{
+    assert_false(applies_at_once(*state, "3650"));
+    assert_false(applies_at_once(*state, "8760\n"));
+    assert_true(applies_at_once(*state, "3650s"));
+    assert_true(applies_at_once(*state, "100m"));
+    assert_true(applies_at_once(*state, "7200"));
+}
+
 static void a_short_history_without_a_unit_waits_ten_minutes(void **state)
 {
     struct fixture *fixture = *state;
@@ -314,6 +339,7 @@ int main(void)
         MEMBER(waiting_writers_are_told_that_the_member_stops),
         MEMBER(history_is_kept_for_its_time),
         MEMBER(a_short_history_without_a_unit_waits_ten_minutes),
+        MEMBER(a_history_that_may_mean_days_waits_ten_minutes),
         MEMBER(a_little_history_is_kept_from_writes),
         MEMBER(an_oversized_copy_spares_the_last_day),
         MEMBER(steady_writers_use_the_kept_history),
