@@ -5,6 +5,7 @@
 #   die TEXT       one line on stderr, exit 1
 #   need PACKAGE.. installs the Debian packages that are missing, and nothing when none is; of A|B, the first
 #                  that apt knows. Waits for another apt. On other systems, names the packages
+#   need_promtool FOLDER  makes sure that promtool is on the PATH or in FOLDER
 #   debian_mirror  prints the address of the Debian mirror that apt uses here
 #   generate FOLDER  autoreconf, with its output in FOLDER; skipped if GENERATED is the source folder
 #   prepare FOLDER FLAG..  enters FOLDER, after autoreconf and configure (once); CFLAGS or else $default_cflags
@@ -183,6 +184,22 @@ need() {
     run_apt -y --no-install-recommends -o Dpkg::Use-Pty=0 install $missing || installed=false
     [ -z "$services" ] || disable_services
     $installed || die "could not install:$missing"
+}
+
+# Debian 12 has promtool only in the package of the server, which would start at its installation and at every boot.
+need_promtool() { # FOLDER
+    if command -v "${PROMTOOL:-promtool}" >/dev/null || [ -x "$1/promtool" ]; then
+        return 0
+    elif [ "$(system_family)" != debian ] || apt-cache show promtool 2>/dev/null | grep -q '^Filename:'; then
+        need promtool
+        return
+    fi
+    say "unpacking promtool from the package prometheus"
+    download=$(mktemp -d)
+    (cd "$download" && { apt-get -qq download prometheus 2>/dev/null || { run_apt update && apt-get -qq download prometheus; }; } &&
+        dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool && mv usr/bin/promtool "$1") ||
+        say "promtool could not be unpacked"
+    rm -r "$download"
 }
 
 list_debian_mirrors() {

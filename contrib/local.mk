@@ -91,7 +91,7 @@ deb: all
 dist_pkgdata_DATA = contrib/monitoring/alerts.yml
 EXTRA_DIST += contrib/monitoring/alerts_test.yml
 
-# make alerts-check [PROMTOOL=/path/to/promtool]. "make check" skips this test without promtool.
+# make alerts-check [PROMTOOL=/path/to/promtool]. "make check" skips this test without promtool; contrib/check gets it.
 .PHONY: alerts-check
 alerts-check:
 	@$(SHELL) $(srcdir)/contrib/monitoring/test_alerts.sh

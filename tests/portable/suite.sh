@@ -60,9 +60,9 @@ run)
     build/concordfs umount /mnt/cfg
     # With CFLAGS, contrib/check would compile everything again in a folder of its own.
     [ -z "${CFLAGS+set}" ] || ln -sfn build build-check
-    # The tests of lint and of the alert rules need these, and contrib/check does not install them.
+    # The tests of lint need these, and contrib/check does not install them.
     # shellcheck disable=SC2086
-    need $lint_packages promtool
+    need $lint_packages
     CI=true contrib/check "$@"
     # CI=true turns only the skips of tests/lib.sh into failures. The conformance data cannot be installed.
     skipped=$(grep -rl --include='*.trs' '^:test-result: SKIP' build | grep -v raft-conformance | xargs)
