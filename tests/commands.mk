@@ -1,6 +1,7 @@
 # Tests of the command line and its client library.
 EXTRA_DIST += tests/script/restart_client.py
 EXTRA_DIST += tests/script/screen.py
+EXTRA_DIST += tests/script/ctrl_c.py
 
 UNIT += tests/unit/cluster/test_report
 tests_unit_cluster_test_report_LDADD = $(CLUSTER_LDADD)

@@ -30,7 +30,7 @@ tests_lossy_values_subject_LDADD = libmvcc.a libbase.a $(LEVELDB_LIBS) -lpthread
 # Through the mount: one script per subject, and the programs they use.
 MOUNT_HELPERS = tests/mount/asks tests/mount/elsewhere tests/mount/inotify tests/mount/ledger tests/mount/limits \
 	tests/mount/listing tests/mount/once tests/mount/polled tests/mount/posix tests/mount/puts tests/mount/seen \
-	tests/mount/threads tests/mount/torn
+	tests/mount/stuck tests/mount/threads tests/mount/torn
 check_PROGRAMS += $(MOUNT_HELPERS)
 tests_mount_elsewhere_LDADD = libcluster.a libraft.a libmvcc.a libwal.a libproto.a libbase.a \
 	$(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) -lpthread
@@ -41,12 +41,13 @@ noinst_HEADERS += tests/fill.h
 tests_mount_limits_LDADD = $(tests_mount_elsewhere_LDADD)
 tests_mount_puts_LDADD = $(tests_mount_elsewhere_LDADD)
 tests_mount_seen_LDADD = $(tests_mount_elsewhere_LDADD)
+tests_mount_stuck_LDADD = -lpthread
 tests_mount_threads_LDADD = -lpthread
 
 # Preloaded, too.
-MOUNT_PRELOADED = tests/mount/older.so tests/mount/stall.so tests/mount/withhold.so
-$(MOUNT_PRELOADED): tests/mount/%.so: tests/mount/%.c
-	@$(MKDIR_P) tests/mount
+MOUNT_PRELOADED = tests/mount/older.so tests/mount/stall.so tests/mount/withhold.so tests/differ/yama.so
+$(MOUNT_PRELOADED): %.so: %.c
+	@$(MKDIR_P) $(@D)
 	$(AM_V_CCLD)$(CC) -std=c11 -D_GNU_SOURCE -Wall -Wextra -O2 -g -fPIC -shared -o $@ $< -ldl $(PRELOADED_LIBS)
 tests/mount/withhold.so: PRELOADED_LIBS = $(OPENSSL_CFLAGS) $(OPENSSL_LIBS)
 check_DATA += $(MOUNT_PRELOADED)

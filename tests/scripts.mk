@@ -190,11 +190,13 @@ SHORT_TESTS = \
 	tests/mount/75-change-costs.sh \
 	tests/mount/76-coherence.sh \
 	tests/mount/77-rights.sh \
+	tests/mount/77-yama.sh \
 	tests/mount/78-unused-bytes.sh \
 	tests/mount/79-store.sh \
 	tests/mount/80-kill.sh \
 	tests/mount/84-killed-busy.sh \
 	tests/mount/84-stuck.sh \
+	tests/mount/84-stuck-program.sh \
 	tests/mount/87-large-crashes.sh \
 	tests/mount/91-client.sh \
 	tests/mount/92-client-clock.sh \
@@ -238,6 +240,7 @@ SHORT_TESTS = \
 	tests/script/hosts-port \
 	tests/script/hosts-upkeep \
 	tests/script/install \
+	tests/script/jobs \
 	tests/script/json-reports \
 	tests/script/like-etcd \
 	tests/script/local-join \
