@@ -4,7 +4,7 @@
  *     WAITING -> CONNECTING -> CONNECTED -> ESTABLISHED
  *
  * A failure or a restart leads from each of these to WAITING, and grpc_link_close to CLOSING.
- * A round is one failed attempt for each address, and a few more while a lookup is running. The
+ * A round is one failed attempt for each address, and some more if a lookup is slow. The
  * pause grows with each round, and with each established connection that is lost within ten seconds.
  *
  * Invariants

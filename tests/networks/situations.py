@@ -1,10 +1,10 @@
 """Cells beside the matrix. Each has a condition of its own, and most expect an error."""
 from collections.abc import Callable
 
-from .conditions import BALANCER, FAR, NEAR, PEER_PORT, REFUSING, SILENT, SILENT_ALL, SILENT_V6, Condition
+from .conditions import BALANCER, FAR, LAN_FAR, NEAR, PEER_PORT, REFUSING, SILENT, SILENT_ALL, SILENT_V6, Condition
 from .hosts import WAIT_S, Failed, Wrong, until_right
-from .rows import get
-from .world import World
+from .rows import get, prepare, sync_once
+from .world import World, check_value
 
 HEALTH_LIMIT_S = 75  # half of a lookup that hangs
 FAR_ROUND_TRIP_S = 0.4
@@ -28,6 +28,13 @@ def join_unknown_name(world: World) -> None:
     world.invite("member invite")
     world.begin()
     check_fails(world, "serve --data b --name b --join invitation", "resolve")
+
+
+def join_advertised(world: World) -> None:
+    """The joiner reaches the member by IPv6, but is to be reached by IPv4."""
+    prepare(world, "member invite")
+    world.near.run(f"serve --data b --name b --join invitation --learner --advertise {NEAR}:{PEER_PORT}")
+    until_right(lambda: check_value(world.near, "b", "one"))
 
 
 def health_hanging_lookup(world: World) -> None:
@@ -70,6 +77,8 @@ def members_late_route(world: World) -> None:
 
 SITUATIONS: dict[str, tuple[Callable[[World], None], Condition]] = {
     "join_unknown_name": (join_unknown_name, Condition(addresses=())),
+    "join_advertised": (join_advertised, Condition((LAN_FAR,), has_temporary_address=True)),
+    "sync_lookup_8s": (sync_once, Condition(lookup_s=8)),
     "health_hanging_lookup": (health_hanging_lookup, Condition()),
     "get_stopped_member": (get_stopped_member, STOPPED_MEMBER),
     "sync_stopped_member": (sync_stopped_member, STOPPED_MEMBER),
