@@ -96,7 +96,11 @@ class Events:
         pids = [pid for file in files for pid in find_family(int(file.read_text()))]
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
+        # On a busy machine, the host with --check would catch up in several steps, and so take some renames for
+        # deletions. Its check rejects the states that have this folder.
+        (self.world.folder / "incomplete").mkdir()
         yield
+        (self.world.folder / "incomplete").rmdir()
         for pid in pids:
             os.kill(pid, signal.SIGCONT)
 
