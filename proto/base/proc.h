@@ -21,8 +21,8 @@
  *   status, statm, comm, loginuid, the id maps, mountinfo, children, and the names and modes in fd
  *   and task wait for no process
  *
- * A are kernels before 6.1.178 and the early 6.12. B are Debian's 6.1.178 to .188, and 6.12 shortly
- * before .111. Later kernels close before they take that lock, so a test there proves nothing of it.
+ * A are older kernels, such as 6.1.0-47. B are Debian's 6.1.178 to .188, and 6.12 shortly before
+ * .111. Their successors and 7.3 close before they take that lock, so a test there proves nothing.
  * Two waits remain, each for a rare program: an epoll's fdinfo within execve (descriptors.c), and
  * on B the stat of a caller whose read-ahead comes late (process.c).
  *
