@@ -4,8 +4,10 @@
 #   need_network             skips the test if it cannot create namespaces
 #   make_hosts HOST..        creates the hosts for prompts such as "a$ "
 #   make_cluster             creates hosts a, b and c as voters on /mnt/cfg, with the file "port", as deploy.md does
+#   make_etc HOST            gives the host an /etc of its own, with little more than the users
 #   on HOST COMMAND          runs a shell command on a host
 #   run_page FILE [SECTION]  runs FILE, or its section "## SECTION"; the first wrong command ends the test
+#   page_command, page_block, page_span   print a part of a page, for a test that runs it with "on"; see page.sh
 #   finish_page COUNT        ends the test; fails if fewer commands ran, or if a mount is left outside the hosts
 #
 # Only "console" fences are run. A line that begins with a prompt is a command, continued after a trailing "\". The
@@ -40,7 +42,7 @@ cd "$work" || exit 1
 host_names=() hub_pid=''
 
 mounts() { awk -v below="$work/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo; }
-clean_up() { # STATUS
+clean_up() { # [STATUS]
     local host mount
     cd /
     [ ! -d "$FLEET" ] || { keep_logs "$FLEET"; "$SRCDIR/contrib/fleet" down; }
@@ -51,7 +53,7 @@ clean_up() { # STATUS
     done
     await_exits "$work"
     [ -z "$hub_pid" ] || { kill -9 "$hub_pid" && wait "$hub_pid"; } 2>/dev/null
-    end_work "$1"
+    end_work "$@"
 }
 trap 'clean_up $?' EXIT
 
@@ -103,6 +105,13 @@ END
     chmod +x "$work/bin/ssh"
     make_hub
     for host in "$@"; do make_host "$host" $((${#host_names[@]} + 1)); done
+}
+make_etc() {
+    local etc=$work/hosts/$1/etc
+    mkdir -p "$etc"
+    cp -a /etc/{passwd,group,nsswitch.conf,ld.so.cache,alternatives} "$etc"
+    tr -d - </proc/sys/kernel/random/uuid >"$etc/machine-id"
+    on "$1" "mount --bind '$etc' /etc" || die "host $1 gets no /etc"
 }
 make_cluster() {
     make_hosts a b c

@@ -12,7 +12,7 @@ is_repeatable() {
     *' dig '* | 'diff <('* | 'concordfs status'* | 'concordfs health'* | 'concordfs member list'*) return 0 ;;
     'concordfs rollout status'* | 'concordfs host list') return 0 ;;
     'concordfs member encryption require' | *' member invite --replace '*) return 0 ;;
-    'curl '*/health | 'curl '*/readyz* | 'curl '*/metrics* | 'curl '*/version) return 0 ;;
+    'curl '*/health | 'curl '*/readyz* | 'curl '*/metrics* | 'curl '*/version | 'curl '*:8080) return 0 ;;
     esac
     return 1
 }
@@ -93,6 +93,19 @@ page_lines() { # FILE [SECTION]: prints the commands and their output
 }
 page_command() { # FILE PATTERN: prints the commands that match, each on one line and without its prompt
     page_lines "$1" | sed -e :join -e '/\\$/{N; s/\\\n//; b join}' | sed -n 's/^[a-z0-9]*\$ //p' | grep -- "$2" || echo false
+}
+# Prints the commands of the first fence that matches the extended PATTERN, without prompts and output. It also reads fences of
+# the kinds that run_page skips.
+page_block() { # FILE PATTERN
+    awk -v pattern="$2" '/^ *```/ {
+            if (kind != "" && text ~ pattern) { printf "%s", text; exit }
+            kind = kind == "" ? $1 : ""; text = ""; next
+        }
+        kind !~ /console|session/ || is_continued || sub(/^ *[a-z0-9]*\$ /, "") { text = text $0 "\n"; is_continued = /\\$/ }
+    ' "$SRCDIR/$1" | grep . || echo "echo 'the page has no such block' >&2; exit 99"
+}
+page_span() { # FILE PATTERN: prints the first `code` in the text that matches
+    grep -o "\`[^\`]*\`" "$SRCDIR/$1" | tr -d '`' | grep -m 1 -- "$2" || echo false
 }
 run_page() {
     local guide_line guide_host='' guide_command='' guide_output=''

@@ -86,7 +86,7 @@ make_checkout
 say "the pages"
 run_page README.md
 ends 0 on checkout 'echo mine >/mnt/cfg/by-alice'
-until_true "nginx serves the published site" on web1 'curl -s localhost:8080 | grep -x hello'
+until_true "nginx serves the published site" on web1 'curl -s localhost:8080 | grep -x goodbye'
 ends 0 on checkout "cd build && $(grep '^for host in ' "$SRCDIR/contrib/doc/install.md" || echo false)"
 run_page contrib/doc/deploy.md
 
@@ -107,14 +107,21 @@ fences distribute.md 'Start at boot' shell-session >"$work/boot.md"
 SRCDIR=$work run_page boot.md
 bind_to_mount nginx nginx
 
+say "a binds a folder at boot, as in services.md"
+select_host a
+must mkdir /etc/app
+page_block contrib/doc/services.md ' none bind' >>"$root/etc/fstab"
+
 say "after a reboot, the laptop has the first file by itself, and so have all members"
 for host in "${host_names[@]}"; do power_off_host "$host"; done
 boot_host laptop
 until_true "the file on the laptop" has_line laptop app/app.conf 'port = 8080'
 boot_host web1
-until_true "the site on web1" on web1 'curl -s localhost:8080 | grep -x hello'
+until_true "the site on web1" on web1 'curl -s localhost:8080 | grep -x goodbye'
 for host in c b a; do boot_with_source $host; done
 for host in a b c; do until_true "the file on $host" has_line $host app/app.conf 'port = 8080'; done
+until_true "the bind on a" on a 'grep -x "port = 8080" /etc/app/app.conf'
+ends 0 on a 'umount /etc/app'
 ends 0 on c 'echo rebooted >/mnt/cfg/note'
 for host in a b laptop; do until_true "a new save on $host" has_line $host note rebooted; done
 

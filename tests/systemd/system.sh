@@ -29,9 +29,12 @@ bind_to_mount() {
         write "/etc/systemd/system/$1.service.d/concordfs.conf"
 }
 
-# Configures concordfs-mount@nginx as in the guide.
+# Configures concordfs-mount@nginx as in the guide, which also has the command that disables nginx's default site.
 configure_nginx() {
-    rm "$root/etc/nginx/sites-enabled/default"
+    local disable
+    # shellcheck disable=SC2016
+    disable=$(sed -n 's/^a\$ for .* do ssh $host \(.*sites-enabled.*\); done$/\1/p' "$SRCDIR/contrib/doc/distribute.md")
+    chroot "$root" sh -c "${disable:-false}" || wrong "the guide does not disable the default site"
     copy_from_guide /etc/concordfs/nginx.conf
     copy_from_guide /usr/local/bin/reload-nginx
     chmod +x "$root/usr/local/bin/reload-nginx"
