@@ -72,6 +72,7 @@ LONG_TESTS = \
 	tests/mount/72-founding.sh \
 	tests/script/guide-recovery \
 	tests/script/guide-backup \
+	tests/script/guide-in-use \
 	tests/mount/15-rename-folder.sh \
 	tests/mount/53-full-disk.sh \
 	tests/script/guide-deploy \
@@ -226,10 +227,13 @@ SHORT_TESTS = \
 	tests/script/first-messages \
 	tests/script/gateway \
 	tests/script/guide-etcd \
+	tests/script/guide-faq \
 	tests/script/guide-history \
 	tests/script/guide-import \
 	tests/script/guide-maintenance \
 	tests/script/guide-pages \
+	tests/script/guide-report \
+	tests/script/guide-services \
 	tests/script/guide-terminal \
 	tests/script/history-commands \
 	tests/script/history-diff \
