@@ -49,7 +49,7 @@ class Session:
         self.is_superseded = False  # the file no longer continues the command's output
         self.is_replaced = False  # by another file
         self.is_unlinked = False  # by this host, so that later output need not be kept
-        self.has_lost_output = False
+        self.lost_output: bytes | None = None  # the last that could not be saved under its name
         self.was_slow = False  # a script has run for a second, perhaps beside orphans
         self.old_conflicts = subject.conflicts(self.host)
         write_data(session, self.scratch)
@@ -140,7 +140,8 @@ class Session:
         subject.note_save(of_old)
         if action in REPLACEMENTS:
             self.pending = None
-            self.is_superseded = self.has_lost_output = True
+            self.is_superseded = True
+            self.lost_output = output
 
     def do_command(self, step: Step) -> None:
         self.pending = self.on_disk(step, None).content
@@ -180,7 +181,7 @@ class Session:
         self.was_slow |= time.monotonic() - started > SECOND
         is_still_rewrite = self.subject.sight == Sight.BLIND  # the leftover is no orphan
         if self.is_replaced if is_still_rewrite else self.is_superseded:
-            self.has_lost_output = True
+            self.lost_output = self.on_disk(step, None).content
         else:
             start = self.drafts.last if is_still_rewrite else self.subject.current
             self.pending = self.on_disk(step, start).content
@@ -206,10 +207,17 @@ class Session:
         may_finish_drafts = self.was_slow and self.subject.sight == Sight.REFUSED
         self.subject.check_versions(self.drafts, self.may_save_drafts, may_finish_drafts)
 
+    def is_under_other_name(self, output: bytes) -> bool:
+        """As on a local disk, a file that was replaced still gets output through a hard link."""
+        mount = self.subject.mounts[self.host]
+        contents = (read_file(os.path.join(mount, name)) for name in self.subject.names[1:])
+        return bool(output) and any(content and content.endswith(output) for content in contents)
+
     def check_conflicts(self) -> None:
-        if self.has_lost_output and not self.is_unlinked:
+        lost = self.lost_output
+        if lost is not None and not self.is_unlinked and not self.is_under_other_name(lost):
             self.subject.check_conflict(self.host, self.old_conflicts)
-        if not self.has_lost_output and self.subject.conflicts(self.host) - self.old_conflicts:
+        if lost is None and self.subject.conflicts(self.host) - self.old_conflicts:
             raise Mismatch("conflict", "a conflict, although all output was saved")
 
     def run(self) -> None:
