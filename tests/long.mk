@@ -53,8 +53,8 @@ EXTRA_DIST += tests/differ/README.md tests/differ/run tests/differ/__init__.py t
 	tests/differ/processes.py tests/differ/programs tests/differ/rights.py tests/differ/yama.c
 
 # PROGRAMS is also automake's list of programs. So only a number in it is a count, and "all" cannot be used here.
-.PHONY: fs-differ fs-writers
-fs-differ fs-writers:
+.PHONY: fs-differ fs-writers fs-folders
+fs-differ fs-writers fs-folders:
 	@test -n '$(CONCORDFS)' || { $(MAKE) $(AM_MAKEFLAGS) config.h $(BUILT_SOURCES) && $(MAKE) $(AM_MAKEFLAGS) concordfs; }
 	@set --; case '$(PROGRAMS)' in [0-9]*) set -- --programs '$(PROGRAMS)';; esac; \
 	  test -z '$(SEED)' || set -- "$$@" --seed '$(SEED)'; \
@@ -69,6 +69,11 @@ EXTRA_DIST += tests/writers/README.md tests/writers/run tests/writers/__init__.p
 	tests/writers/shrink.py tests/writers/subject.py tests/writers/console.py tests/writers/orphans.py \
 	tests/writers/session.py tests/writers/programs tests/writers/reference.py tests/writers/sight.py \
 	tests/writers/store.py
+
+# Generated programs that keep folders open across renames: see tests/folders/README.md.
+EXTRA_DIST += tests/folders/README.md tests/folders/run tests/folders/__init__.py tests/folders/__main__.py \
+	tests/folders/compare.py tests/folders/generate.py tests/folders/player.py tests/folders/program.py \
+	tests/folders/programs tests/folders/races.py
 
 # Whether a change reaches the programs that use it: see tests/consumers/README.md.
 EXTRA_DIST += tests/consumers/README.md tests/consumers/run tests/consumers/__init__.py tests/consumers/__main__.py \

@@ -32,6 +32,7 @@ BUSY_TESTS = \
 	tests/script/scrub \
 	tests/mount/30-torn.sh \
 	tests/differ/check.sh \
+	tests/folders/check.sh \
 	tests/mount/96-outlive-client.sh \
 	tests/consumers/check.sh \
 	tests/consumers/events.sh \

@@ -1,4 +1,4 @@
-"""The command line and the main loop of a generator. tests/writers uses them too."""
+"""The command line and the main loop of a generator. tests/writers and tests/folders use them too."""
 
 import argparse
 import contextlib

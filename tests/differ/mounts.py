@@ -84,12 +84,15 @@ class Members:
             cluster = ",".join(f"{host}=127.0.0.1:{port}" for host, port in ports)
             for host in HOSTS:
                 self.start_member(host, [*command, "--name", host, "--cluster", cluster])
+        self.await_service()
+        return {layout: [self.path(name) for name in LAYOUTS[layout]] for layout in layouts}
+
+    def await_service(self) -> None:
         deadline = time.monotonic() + START_SECONDS
         while problem := self.find_problem(START_SECONDS):
             if self.find_ended() or time.monotonic() > deadline:
                 raise RuntimeError(problem)
             time.sleep(0.05)
-        return {layout: [self.path(name) for name in LAYOUTS[layout]] for layout in layouts}
 
     def start_member(self, name: str, command: list[str]) -> None:
         command = [*command, "--data", self.path(name + ".data"), self.make_folder(name)]
