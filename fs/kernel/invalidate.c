@@ -236,13 +236,14 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
         invalidate_changed(fs, changed);
 }
 
-static void note_moved(struct node *node, kv_rev revision)
+static void note_moved(struct node *node, kv_rev revision, bool changes_parent)
 {
     cache_told_moved(node, revision);
     if (!node)
         return;
     node->moved_ms = fs_now_ms();
     node->has_unseen_name = true;
+    node->has_unseen_parent |= changes_parent;
 }
 
 /* The nodes go where their files went, so that the kernel finds the same ones there: with their watches, and with the
@@ -264,9 +265,9 @@ static void move_nodes(struct fs *fs, const struct notify_place *from, const str
         node_exchange(&fs->nodes, folder, name, STEP_COMPONENT, new_folder, new_name, STEP_COMPONENT);
     else
         node_move(&fs->nodes, folder, name, STEP_COMPONENT, new_folder, new_name, STEP_COMPONENT);
-    note_moved(from->node, revision);
+    note_moved(from->node, revision, folder != new_folder);
     if (is_exchange)
-        note_moved(to->node, revision);
+        note_moved(to->node, revision, folder != new_folder);
     node_unref(&fs->nodes, folder);
     node_unref(&fs->nodes, new_folder);
 }

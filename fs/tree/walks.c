@@ -1,9 +1,10 @@
 #include "fs/tree/walks.h"
 
-void walks_begin(struct walks *walks, pid_t thread, uint64_t node)
+void walks_begin(struct walks *walks, pid_t thread, uint64_t node, uint64_t moves)
 {
     if (thread > 0)
-        walks->last[thread % WALKS_THREADS] = (struct walk){.node = node, .thread = thread};
+        walks->last[thread % WALKS_THREADS] =
+            (struct walk){.node = node, .moves = moves, .thread = thread};
 }
 
 struct walk walks_advance(struct walks *walks, const struct kernel_request *request)

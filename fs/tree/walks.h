@@ -18,7 +18,8 @@
 #define WALKS_THREADS 1024 /* each has one place, by its number */
 
 struct walk {
-    uint64_t node; /* that the last LOOKUP has found; 0: none, or another call has followed */
+    uint64_t node;  /* that the last LOOKUP has found; 0: none, or another call has followed */
+    uint64_t moves; /* nodes.moves at that time */
     pid_t thread;
     bool has_attributes; /* a GETATTR has followed */
 };
@@ -28,7 +29,7 @@ struct walks {
 };
 
 /* Notes that a LOOKUP of thread has found node. */
-void walks_begin(struct walks *walks, pid_t thread, uint64_t node);
+void walks_begin(struct walks *walks, pid_t thread, uint64_t node, uint64_t moves);
 /* Notes request, and returns the walk of its thread as it was before. */
 struct walk walks_advance(struct walks *walks, const struct kernel_request *request);
 
