@@ -8,10 +8,10 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
-#include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "fs/tree/capability.h"
 #include "proto/base/hash.h"
 #include "proto/base/libc.h"
 #include "proto/base/mem.h"
@@ -24,14 +24,16 @@
     0xffffffff00000000U /* on overlayfs, only the inode number sets them                           \
                          */
 
+static bool has_capability(int capability)
+{
+    enum proc_answer answer = capability_is_own(capability);
+    return answer == PROC_UNKNOWN ? geteuid() == 0 : answer == PROC_YES;
+}
+
 struct privileges privileges_get(void)
 {
-    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {{0}};
-    if (syscall(SYS_capget, &header, sets) != 0)
-        return (struct privileges){geteuid() == 0, geteuid() == 0};
-    return (struct privileges){.overrides_modes = sets[0].effective & (1U << CAP_DAC_OVERRIDE),
-                               .changes_owners = sets[0].effective & (1U << CAP_CHOWN)};
+    return (struct privileges){.overrides_modes = has_capability(CAP_DAC_OVERRIDE),
+                               .changes_owners = has_capability(CAP_CHOWN)};
 }
 
 static bool is_in_group(gid_t gid)

@@ -1,7 +1,9 @@
 #include "fs/tree/capability.h"
 
+#include <linux/capability.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define RANGES_MAX 340 /* the kernel's limit */
@@ -71,6 +73,15 @@ enum proc_answer capability_is_effective(pid_t thread, int capability)
     struct proc_status status;
     enum proc_answer answer = proc_read_status(thread, &status);
     return answer == PROC_YES ? proc_answer_of(status.capabilities >> capability & 1) : answer;
+}
+
+enum proc_answer capability_is_own(int capability)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {{0}};
+    if (syscall(SYS_capget, &header, sets) != 0)
+        return PROC_UNKNOWN;
+    return proc_answer_of(sets[CAP_TO_INDEX(capability)].effective & CAP_TO_MASK(capability));
 }
 
 /* The maps are read last. A thread that is not waiting for us can enter a namespace at any time,

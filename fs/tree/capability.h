@@ -5,7 +5,7 @@
  * mapped in that namespace (user_namespaces(7), "Accessing files").
  *
  * All ids are those of the daemon's namespace. Everything is read from /proc at each call, and
- * needs no right to trace the thread.
+ * needs no right to trace the thread. Only capability_is_own asks the kernel directly.
  */
 #ifndef FS_CAPABILITY_H
 #define FS_CAPABILITY_H
@@ -18,6 +18,8 @@
 
 /* Checks whether thread has capability in its effective set, in whatever namespace. */
 enum proc_answer capability_is_effective(pid_t thread, int capability);
+/* The same for the calling thread, which is much cheaper. */
+enum proc_answer capability_is_own(int capability);
 
 /* Returns true if thread has capability, and its namespace maps the owner and the group of file, as
  * the kernel's capable_wrt_inode_uidgid does. Returns false if that is unknown. */

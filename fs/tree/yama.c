@@ -4,22 +4,13 @@
 #include <linux/capability.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "proto/base/proc.h"
+#include "fs/tree/capability.h"
 
 /* The values of kernel.yama.ptrace_scope. CAP_SYS_PTRACE overrides all but the last. */
 enum scope { SCOPE_ALL, SCOPE_DESCENDANTS, SCOPE_ADMIN_ONLY, SCOPE_NO_ATTACH };
-
-/* This is much cheaper than capability_is_effective. */
-static bool may_trace(void)
-{
-    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3];
-    return syscall(SYS_capget, &header, sets) != 0 || sets[0].effective & 1U << CAP_SYS_PTRACE;
-}
 
 /* Returns the scope that applies to this process. */
 static enum scope read_scope(void)
@@ -33,7 +24,8 @@ static enum scope read_scope(void)
     int digit = fgetc(file);
     (void)fclose(file);
     enum scope scope = digit == EOF ? SCOPE_ALL : (enum scope)(digit - '0');
-    return scope < SCOPE_NO_ATTACH && may_trace() ? SCOPE_ALL : scope;
+    bool is_overridden = scope < SCOPE_NO_ATTACH && capability_is_own(CAP_SYS_PTRACE) != PROC_NO;
+    return is_overridden ? SCOPE_ALL : scope;
 }
 
 /* A user has CAP_SYS_PTRACE in the user namespaces that it has made, as for a rootless container.
