@@ -184,6 +184,7 @@ SHORT_TESTS = \
 	tests/mount/65-large.sh \
 	tests/mount/67-signals.sh \
 	tests/mount/68-boot.sh \
+	tests/mount/68-old-handles.sh \
 	tests/mount/68-remount.sh \
 	tests/mount/71-path-changes.sh \
 	tests/mount/73-request-timeout.sh \
@@ -236,6 +237,7 @@ SHORT_TESTS = \
 	tests/script/guide-report \
 	tests/script/guide-services \
 	tests/script/guide-terminal \
+	tests/script/guide-uutils \
 	tests/script/history-commands \
 	tests/script/history-diff \
 	tests/script/history-log \

@@ -28,6 +28,8 @@ class Condition:
     name_missing_s: float = 0  # counted from the first query
     has_dead_name_server: bool = False
     has_ipv6_route: bool = False
+    ipv6_block: str = ""  # the type of a route that refuses all IPv6
+    forbids_udp: bool = False  # except to this host's own addresses, such as its name server
     has_temporary_address: bool = False
     has_balancer_endpoint: bool = False
     loses_syn: bool = False

@@ -57,6 +57,10 @@ class Network:
         self.router.stdin.write(f"0 0 {condition.round_trip_ms}\n".encode())
         if condition.has_ipv6_route:
             self.near.ip(f"address add {NEAR_V6}/64 dev link1 nodad")
+        if condition.ipv6_block:
+            self.near.ip(f"route add {condition.ipv6_block} ::/0")
+        if condition.forbids_udp:
+            self.near.ip("rule add ipproto udp unreachable")
         if condition.has_temporary_address:
             self.add_ipv6_lan()
         if condition.has_balancer_endpoint or BALANCER in condition.addresses:

@@ -1,7 +1,9 @@
 """Cells beside the matrix. Each has a condition of its own, and most expect an error."""
 from collections.abc import Callable
+from dataclasses import replace
 
-from .conditions import BALANCER, FAR, LAN_FAR, NEAR, PEER_PORT, REFUSING, SILENT, SILENT_ALL, SILENT_V6, Condition
+from .conditions import (BALANCER, CONDITIONS, FAR, LAN_FAR, NEAR, PEER_PORT, REFUSING, SILENT, SILENT_ALL, SILENT_V6,
+                         Condition)
 from .hosts import WAIT_S, Failed, Wrong, until_right
 from .rows import get, prepare, sync_once
 from .world import World, check_value
@@ -79,6 +81,9 @@ SITUATIONS: dict[str, tuple[Callable[[World], None], Condition]] = {
     "join_unknown_name": (join_unknown_name, Condition(addresses=())),
     "join_advertised": (join_advertised, Condition((LAN_FAR,), has_temporary_address=True)),
     "sync_lookup_8s": (sync_once, Condition(lookup_s=8)),
+    "sync_blackhole": (sync_once, replace(CONDITIONS["six_far"], ipv6_block="blackhole")),
+    "sync_prohibit": (sync_once, replace(CONDITIONS["six_far"], ipv6_block="prohibit")),
+    "sync_without_udp": (sync_once, replace(CONDITIONS["first_refusing"], forbids_udp=True)),
     "health_hanging_lookup": (health_hanging_lookup, Condition()),
     "get_stopped_member": (get_stopped_member, STOPPED_MEMBER),
     "sync_stopped_member": (sync_stopped_member, STOPPED_MEMBER),
