@@ -5,12 +5,11 @@
 
 #include <linux/in6.h> /* after netinet/in.h, whose definitions it respects */
 
-/* Connecting a datagram socket selects its route, and sends nothing. */
-int route_find_source(const union net_sockaddr *target, union net_sockaddr *ret)
+int route_find_source(const union net_sockaddr *target, int type, union net_sockaddr *ret)
 {
     const int stable = IPV6_PREFER_SRC_PUBLIC; /* a temporary address would expire within days */
     socklen_t size = sizeof *ret;
-    int fd = socket(target->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    int fd = socket(target->any.sa_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return errno;
     if (target->any.sa_family == AF_INET6)

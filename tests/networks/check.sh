@@ -22,7 +22,7 @@ chrt --rr --pid 1 $$ 2>/dev/null || renice -n -10 -p $$ >/dev/null 2>&1
 [ $# -gt 0 ] || set -- --jobs 22 \
     join:dead_name_server members_late_route member_restart:short_lookup_far publish:dead_name_server get:dead_name_server \
     sync_lookup_8s join_advertised etcd_mount:lookup_4s member_restart:first_silent_far sync_once:six_far \
-    sync_blackhole sync_without_udp join:ipv6_dropped join:ipv6_temporary publish:first_silent get:first_silent \
+    sync_blackhole sync_without_udp_v4 join:ipv6_dropped join:ipv6_temporary publish:first_silent get:first_silent \
     get_late_first get_head_start get_stopped_member sync_stopped_member join_unknown_name health_hanging_lookup
 
 CONCORDFS_TEST_SMALL_SEGMENTS=yes WAIT_S=$WAIT_S PYTHONPATH=$(realpath "$SRCDIR/tests") python3 -Bu -m networks \

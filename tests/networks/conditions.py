@@ -29,7 +29,7 @@ class Condition:
     has_dead_name_server: bool = False
     has_ipv6_route: bool = False
     ipv6_block: str = ""  # the type of a route that refuses all IPv6
-    forbids_udp: bool = False  # except to this host's own addresses, such as its name server
+    udp_block: str = ""  # the action of a rule for UDP over IPv4, except to this host's own addresses, such as its name server
     has_temporary_address: bool = False
     has_balancer_endpoint: bool = False
     loses_syn: bool = False

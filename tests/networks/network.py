@@ -59,8 +59,8 @@ class Network:
             self.near.ip(f"address add {NEAR_V6}/64 dev link1 nodad")
         if condition.ipv6_block:
             self.near.ip(f"route add {condition.ipv6_block} ::/0")
-        if condition.forbids_udp:
-            self.near.ip("rule add ipproto udp unreachable")
+        if condition.udp_block:
+            self.near.ip(f"rule add ipproto udp {condition.udp_block}")
         if condition.has_temporary_address:
             self.add_ipv6_lan()
         if condition.has_balancer_endpoint or BALANCER in condition.addresses:
