@@ -243,7 +243,7 @@ static void note_moved(struct node *node, kv_rev revision, bool changes_parent)
         return;
     node->moved_ms = fs_now_ms();
     node->has_unseen_name = true;
-    node->has_unseen_parent |= changes_parent;
+    node->astray_ms = changes_parent || node->astray_ms ? node->moved_ms : 0;
 }
 
 /* The nodes go where their files went, so that the kernel finds the same ones there: with their watches, and with the

@@ -25,8 +25,6 @@ void cache_on_change(struct fs *fs);
 /* Whether the kernel may believe a name of the live tree at all. Strict mounts of several members answer none
  * that it may: there is nothing to forget, and no note that would wait for the directory's lock. */
 bool cache_may_believe_names(const struct fs *fs);
-/* Returns true if, at that time, the kernel may still have used the name from which another host has renamed node. */
-bool cache_may_believe_old_name(const struct fs *fs, const struct node *node, int64_t at_ms);
 /* Returns true if the kernel is to keep the name of node unless that is known to have gone: a note would detach working
  * directories and mounts. */
 bool cache_spares_name(const struct fs *fs, const struct node *node);

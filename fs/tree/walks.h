@@ -5,7 +5,7 @@
  *   stat(2)       LOOKUP, GETATTR
  *   open(2)       LOOKUP, GETATTR, OPEN; then SETATTR for O_TRUNC
  *   truncate(2)   LOOKUP, GETATTR, SETATTR
- *   rename(2)     LOOKUP, LOOKUP, RENAME
+ *   rename(2)     LOOKUP, LOOKUP, RENAME; one more LOOKUP for a name whose file has changed
  *
  * This is an inference: an fstat(2) right after a readlink(2) of the file looks like a stat(2).
  * Loop thread only.
@@ -18,8 +18,9 @@
 #define WALKS_THREADS 1024 /* each has one place, by its number */
 
 struct walk {
-    uint64_t node;  /* that the last LOOKUP has found; 0: none, or another call has followed */
-    uint64_t moves; /* nodes.moves at that time */
+    uint64_t node;    /* that the last LOOKUP has found; 0: none, or another call has followed */
+    uint64_t moves;   /* nodes.moves at that time */
+    uint64_t earlier; /* node, as it was before the last request, if that was a LOOKUP */
     pid_t thread;
     bool has_attributes; /* a GETATTR has followed */
 };

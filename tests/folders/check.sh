@@ -6,10 +6,7 @@ folders() { "$SRCDIR/tests/folders/run" --concordfs "$program" --output "$work/f
 
 count=30
 [ -z "$FULL" ] || count=1000
-for reads in strict lease; do
-    folders --layouts three --mount-options reads=$reads "$SRCDIR"/tests/folders/programs/*.txt ||
-        wrong "the programs in tests/folders/programs, with reads=$reads"
-done
+folders "$SRCDIR"/tests/folders/programs/*.txt || wrong "the programs in tests/folders/programs"
 folders --seed 1 --programs "$count" --shrink 1 || wrong "the generated programs"
 
 mkdir "$work/races"

@@ -166,6 +166,10 @@ class Player:
         base, rest = self.locate(host, path)
         os.unlink(rest, dir_fd=base)
 
+    def rmdir(self, host: str, path: str) -> None:
+        base, rest = self.locate(host, path)
+        os.rmdir(rest, dir_fd=base)
+
     def rename(self, host: str, path: str, new_path: str, flags: int = 0) -> None:
         arguments: tuple[int | bytes, ...] = ()
         for base, rest in self.locate(host, path), self.locate(host, new_path):

@@ -24,6 +24,7 @@ SYNTAX = {
     "symlink": "PATH TEXT",
     "chmod": "PATH MODE",
     "unlink": "PATH",
+    "rmdir": "PATH",
     "rename": "PATH PATH",
     "exchange": "PATH PATH",
 }

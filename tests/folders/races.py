@@ -28,7 +28,7 @@ from .program import TOP, parse, parse_step
 STEP_SECONDS = 0.03
 STEPS_MAX = 12
 
-# Host b has d0 open, and knows the folders that can take its name.
+# Host b has d0 open, and knows the folders that can take its name. Its kernel remembers "gone".
 SETUP = parse("""
     a mkdir top/up
     a mkdir top/up/dir
@@ -42,11 +42,17 @@ SETUP = parse("""
     a write top/up/dir/f/inner subject
     b open d0 top/up/dir
     b open d1 top/up/twin
+    a mkdir top/up/dir/gone
+    b stat d0/gone
+    a rmdir top/up/dir/gone
 """)
 CALLS = ("b stat d0/x", "b cat d0/x", "b readlink d0/l", "b list d0/f", "b append d0/x line",
          "b chmod d0/x 600")
 RENAMES = ("a rename top/up/dir top/up/new", "a rename top/up top/new",
            "a exchange top/up/dir top/up/twin")
+# Both hosts make the same rename, and only one may succeed.
+CLAIMS = [(f"b rename d0/f d0/{name}", f"a rename top/up/dir/f top/up/dir/{name}")
+          for name in ("new", "gone")]
 
 
 class Relay:
@@ -100,7 +106,7 @@ class Trial:
         self.call, self.rename = map(parse_step, cell)
         self.player = Player(tops)
         for step in SETUP:
-            if (result := self.player.play(step)) != "ok":
+            if (result := self.player.play(step)).startswith("error"):
                 raise RuntimeError(f"{step}: {result}")
 
     def finish(self, called: str, renamed: str) -> str:
@@ -146,7 +152,7 @@ def race(trials: list[Trial], relay: Relay, steps: int) -> tuple[list[str], int]
 
 
 def main(program: str, folder: str) -> int:
-    cells = list(itertools.product(CALLS, RENAMES))
+    cells = [*itertools.product(CALLS, RENAMES), *CLAIMS]
     allowed = [on_disk(cell, f"{folder}/disk{index}") for index, cell in enumerate(cells)]
     members, relay = Members(folder, folder, ROOT), Relay()
     met = wrong = 0
