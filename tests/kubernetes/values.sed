@@ -12,3 +12,7 @@ s/applied on [01] of 3 hosts; [12] failed(, [12] late)?$/<first failure>/
 
 # A host tries its addresses in a random order. The page says that one outside may log an internal name first.
 /^concordfs: cannot connect to "concordfs-[0-9]\.concordfs\.default\.svc:2382": the name does not resolve/d
+
+# "kubectl exec" carries two streams, so this line of standard error can overtake the output. It is moved to the end.
+/^note: if this is not the first restore/ { $! { h; d } }
+$G
