@@ -34,6 +34,7 @@ make_tree() {
         chmod 1777 sticky
         chmod 2775 setgid
         echo x >"a name with spaces/and a file"
+        chown 1000:1000 "a name with spaces/and a file" # the host's files of this owner may all be large
         ln -s "../no/such place" "a name with spaces/dangling"
         find . -type d | while read -r folder; do
             touch -d '2020-02-02 02:02:02.020202020' "$folder"
