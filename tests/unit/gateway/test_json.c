@@ -76,6 +76,9 @@ static void test_enums_have_names_and_numbers(void **state)
     /* An unknown name is ignored, but an unknown number is kept. */
     assert_turns_into(&kv__range_request__descriptor, "{\"sort_order\":\"UPWARDS\"}", "{}");
     assert_turns_into(&kv__range_request__descriptor, "{\"sort_order\":7}", "{\"sort_order\":7}");
+    /* In a list, it must not become the filter that has the number 0. */
+    assert_turns_into(&kv__watch_create_request__descriptor,
+                      "{\"filters\":[\"nodelete\",\"NODELETE\"]}", "{\"filters\":[\"NODELETE\"]}");
     assert_refused(&kv__range_request__descriptor, "{\"sort_order\":true}",
                    "enum field sort_order");
 }
