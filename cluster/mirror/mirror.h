@@ -99,6 +99,7 @@ struct mirror_state {
     kv_rev durable;            /* that survives a power loss */
     kv_rev durable_through;    /* the prefix is unchanged from durable up to this revision */
     kv_time confirmed;         /* when the source last confirmed the copy, by the local clock */
+    int64_t heard_ns;          /* monotonic: the source's last message, or else the opening */
     kv_rev oldest_stored;      /* its files have nothing that ended before this revision */
     kv_rev rollout;            /* as in the last feed_source */
     uint64_t test;             /* as in the last PROGRESS */

@@ -9,6 +9,7 @@
 #define FS_HOST_SYNC_OUTPUT_H
 
 #include "fs/host/one_shot.h"
+#include "fs/host/start_wait.h"
 
 /* Each call gets sync_output.context. */
 struct sync_owner {
@@ -59,6 +60,7 @@ struct sync_output {
     int64_t deadline_ns;  /* of SYNC_REFRESHING or SYNC_LEAVING */
     uint64_t barrier;     /* SYNC_REFRESHING */
     struct one_shot shot; /* for --once */
+    enum start_wait wait; /* without --once */
 };
 
 void sync_output_init(struct sync_output *self);

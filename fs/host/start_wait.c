@@ -1,0 +1,32 @@
+#include "fs/host/start_wait.h"
+
+/* Returns when the start stops waiting for a verdict, unless the source says more. */
+static int64_t find_deadline(const struct host *host, const struct mirror_state *source)
+{
+    int64_t last_ns = host->started_ns + START_WAIT_MAX_MS * NS_PER_MS;
+    int64_t silent_ns = source->heard_ns + HOST_TRIAL_PATIENCE_MS * NS_PER_MS;
+    if (!host->feeder || host->outage.code || source->fault)
+        return 0;
+    return source->is_connected || last_ns < silent_ns ? last_ns : silent_ns;
+}
+
+int64_t start_wait_turn(enum start_wait *wait, const struct host *host, struct engine *engine)
+{
+    if (*wait == START_AWAITS_VERDICT) {
+        const struct gate_state gate = host_gate_state(host);
+        int64_t deadline_ns = find_deadline(host, &gate.mirror);
+        struct mirror_state shown;
+        mirror_state_get(host->shown, &shown);
+        if (shown.is_connected || gate.rejection.outcome == HOOK_FAILED)
+            *wait = START_AWAITS_FILES;
+        else if (clock_monotonic_ns(host->options.clock) < deadline_ns)
+            return deadline_ns;
+        else
+            *wait = START_WAIT_IS_OVER;
+    }
+    struct engine_state state;
+    engine_state_get(engine, &state);
+    if (state.is_settled)
+        *wait = START_WAIT_IS_OVER;
+    return INT64_MAX;
+}
