@@ -125,6 +125,9 @@ int permits_acl(const struct fs_op *op, const struct stat *now, struct access_ch
     *ret = (struct access_change){.sets_mode = is_access && acl.size,
                                   .mode = acl_mode(acl, now->st_mode & 07777)};
     *ret_is_kept = is_access ? acl_is_extended(acl) : acl.size > 0;
+    /* The kernel does this itself only for a chmod. The groups of an invisible caller are unknown. */
+    if (ret->mode & S_ISGID && caller.thread > 0 && !access_may_set_gid_bit(&caller, now))
+        ret->mode &= ~(mode_t)S_ISGID;
     return access_owns(&caller, now) ? access_change(&caller, now, ret) : EPERM;
 }
 

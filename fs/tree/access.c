@@ -100,7 +100,7 @@ static bool only_clears_set_id(const struct stat *now, const struct access_chang
     return !(differing & ~ACCESS_SET_IDS) && !(differing & change->mode);
 }
 
-static bool may_set_gid_bit(const struct caller *caller, const struct stat *attr)
+bool access_may_set_gid_bit(const struct caller *caller, const struct stat *attr)
 {
     return is_in_group(caller, attr->st_gid) || has_capability(caller, CAP_FSETID, attr);
 }
@@ -108,7 +108,7 @@ static bool may_set_gid_bit(const struct caller *caller, const struct stat *attr
 mode_t access_lost_set_ids(const struct caller *caller, const struct stat *attr)
 {
     mode_t kept = access_without_set_ids(attr->st_mode);
-    if (kept & S_ISGID && !may_set_gid_bit(caller, attr))
+    if (kept & S_ISGID && !access_may_set_gid_bit(caller, attr))
         kept &= ~(mode_t)S_ISGID;
     return attr->st_mode & ~kept;
 }
@@ -133,7 +133,7 @@ int access_change(const struct caller *caller, const struct stat *now, struct ac
     } else if (change->sets_mode && !only_clears_set_id(now, change)) {
         if (!access_owns(caller, now))
             return EPERM;
-        if (change->mode & S_ISGID && !may_set_gid_bit(caller, now))
+        if (change->mode & S_ISGID && !access_may_set_gid_bit(caller, now))
             change->mode &= ~(mode_t)S_ISGID;
     }
     if (change->sets_times && !access_owns(caller, now))

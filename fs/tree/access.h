@@ -45,6 +45,8 @@ struct access_change {
 int access_change(const struct caller *caller, const struct stat *now,
                   struct access_change *change);
 
+bool access_may_set_gid_bit(const struct caller *caller, const struct stat *attr);
+
 #define ACCESS_SET_IDS ((mode_t)(S_ISUID | S_ISGID))
 
 /* Returns what a write or a chown leaves of a file's mode. The set-gid bit stays if the group
