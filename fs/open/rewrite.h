@@ -17,7 +17,7 @@
 #include "fs/open/handles.h"
 #include "proto/status_report.h"
 
-#define REWRITE_LONG_MS 10000 /* then the log and the status name it, and others may save it */
+#define REWRITE_LONG_MS 10000 /* then the log and the status name it */
 
 /* Makes handle show its rewrite. op is the CREATE or SETATTR of its O_TRUNC, and stages that. */
 void rewrite_begin(const struct fs_op *op, struct handle *handle);
@@ -43,8 +43,9 @@ int64_t rewrite_ms_until_long(const struct image *image);
 void rewrite_report(struct image *image);
 /* Writes the line "rewrites", if there are long ones. It names those that the user may know of. */
 void rewrites_write_status(struct fs *fs, uid_t uid, const struct status_writer *to);
-/* Returns a long rewrite of the file of op, if its caller may write to that file. Otherwise NULL.
- */
+/* Returns the rewrite that sync(1) saves, which a local disk would have in the file of op: the
+ * newest one, long or not, unless a later save of this host has replaced what it has written. NULL:
+ * there is none, or the caller may not write to the file. */
 struct image *rewrite_to_sync(const struct fs_op *op);
 
 #endif

@@ -65,6 +65,8 @@ for script in 'echo $$ >&9' 'echo $$ >"$0"'; do
         [ "$(cat "$1/.snapshot/$(cat "$1/.fs/revision")/pid")" = $$ ] && echo own' "$mnt/pid" "$mnt")" own
 done
 
+check_coherence synced "$mnt/young"
+
 until_true "the log names a long rewrite" grep -q 'a long rewrite of "/log" by process' "$log"
 holds "the status" "$(cat "$mnt/.fs/status")" 'rewrites: "/log" by process'
 ends 0 "$program" status --data "$data"

@@ -198,6 +198,40 @@ def polled(path: str, other: str) -> None:
     thread.join()
 
 
+def synced(path: str) -> None:
+    """sync(1) saves a young rewrite, but not over a later save. A writer saves only its own."""
+    def saved() -> bytes:
+        return shell('cat "$1"', path)
+
+    def start_rewrite() -> "subprocess.Popen[bytes]":
+        script = 'exec 3>&1 >"$1"; while read -r word; do /bin/echo "$word"; /bin/echo >&3; done'
+        return subprocess.Popen(["sh", "-c", script, "sh", path], stdin=subprocess.PIPE,
+                                stdout=subprocess.PIPE, bufsize=0)
+
+    def write(rewrite: "subprocess.Popen[bytes]", word: bytes) -> None:
+        assert rewrite.stdin and rewrite.stdout
+        rewrite.stdin.write(word + b"\n")
+        rewrite.stdout.readline()
+
+    Path(path).write_bytes(b"old\n")
+    with start_rewrite() as rewrite:
+        write(rewrite, b"one")
+        shell('sync -d "$1"', path)
+        assert saved() == b"one\n", saved()
+    with start_rewrite() as rewrite:
+        write(rewrite, b"two")
+        with open(path, "wb", buffering=0) as editor:
+            editor.write(b"editor\n")
+            os.fsync(editor.fileno())
+            shell('sync -d "$1"', path)
+            assert saved() == b"editor\n", saved()
+            write(rewrite, b"three")
+            os.fsync(editor.fileno())
+            assert saved() == b"editor\n", saved()
+        shell('sync -d "$1"', path)
+        assert saved() == b"two\nthree\n", saved()
+
+
 def stopped(path: str, stop: str) -> None:
     """Leaves a rewrite unfinished while the member stops."""
     fd = os.open(path, os.O_WRONLY | os.O_TRUNC)
