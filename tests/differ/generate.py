@@ -187,12 +187,13 @@ class Generator:
             self.emit(process.name, "link", self.pick_name(), self.fresh("f"))
 
     def look(self, process: Process) -> None:
-        """List the folder or stat a name without a lock, mostly as the bystander (process 0)."""
+        """List the folder, or stat or copy a file without a lock, mostly as the bystander."""
         name = process.name if self.chance(0.2) else self.random.choice(HOSTS) + "0"
-        if self.chance(0.5):
+        if self.chance(0.3):
             self.emit(name, "list")
         else:
-            self.emit(name, "stat", self.pick_name())
+            op = "copy" if name != process.name and self.chance(0.6) else "stat"
+            self.emit(name, op, self.pick_name())
 
     def emit_lock(self, process: Process, kind: str, fd: str, mode: str, offset: int,
                   size: int) -> bool:

@@ -11,7 +11,7 @@ from .program import HOSTS, Step, is_bystander, make_step
 from .state import File, Map, OpenFile, Process, Request
 
 PAGE_SIZE = 4096
-BYSTANDER_OPS = ("create", "link", "unlink", "stat", "list")
+BYSTANDER_OPS = ("create", "link", "unlink", "stat", "copy", "list")
 
 
 class Improper(Exception):
@@ -109,6 +109,10 @@ class Model:
         file = self.find(process, name)
         is_compared = not file.truncators and process.holds(file, False, file.size)
         self.planned = self.planned._replace(is_compared=is_compared)
+
+    def do_copy(self, process: Process, name: str) -> None:
+        require(is_bystander(process.name), "only for process 0, whose close ends no lock")
+        self.find(process, name)
 
     def do_list(self, _process: Process) -> None:
         self.planned = self.planned._replace(is_compared=False)

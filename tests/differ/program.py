@@ -38,6 +38,7 @@ SYNTAX = {
     "link": "NAME NAME",
     "unlink": "NAME",
     "stat": "NAME",
+    "copy": "NAME",
     "list": "",
 }
 PATTERNS = {

@@ -42,6 +42,14 @@ def reap_children() -> None:
             pass
 
 
+def send_from(fd: int, offset: int, size: int) -> bytes:
+    with open(os.memfd_create("copy"), "rb", buffering=0) as copy:
+        done = 0
+        while done < size and (count := os.sendfile(copy.fileno(), fd, offset + done, size - done)):
+            done += count
+        return os.pread(copy.fileno(), done, 0)
+
+
 class Worker:
     """The methods named do_OP take the arguments of a step, and return its result or None."""
 
@@ -129,14 +137,7 @@ class Worker:
         return content.describe(os.pread(self.fds[fd], size, offset))
 
     def do_sendfile_from(self, fd: str, offset: int, size: int) -> str:
-        with open(os.memfd_create("copy"), "rb", buffering=0) as copy:
-            done = 0
-            while done < size:
-                count = os.sendfile(copy.fileno(), self.fds[fd], offset + done, size - done)
-                if count == 0:
-                    break
-                done += count
-            return content.describe(os.pread(copy.fileno(), done, 0))
+        return content.describe(send_from(self.fds[fd], offset, size))
 
     def do_write(self, fd: str, fill: str, size: int) -> str:
         return self.with_position(fd, os.write(self.fds[fd], content.make(fill, size)))
@@ -199,6 +200,19 @@ class Worker:
 
     def do_stat(self, name: str) -> int:
         return os.stat(self.path(name)).st_size
+
+    def do_copy(self, name: str) -> str:
+        """Check that readers who trust the size get as many bytes as those who read to the end."""
+        before = os.stat(self.path(name))
+        with open(self.path(name), "rb", buffering=0) as file:
+            sent = len(send_from(file.fileno(), 0, before.st_size + 1))
+        with open(self.path(name), "rb", buffering=0) as file:
+            read = len(file.readall())
+        after = os.stat(self.path(name))
+        was_saved = (before.st_size, before.st_ctime_ns) != (after.st_size, after.st_ctime_ns)
+        if was_saved or before.st_size == sent == read:
+            return "ok"
+        return f"the size is {before.st_size}, but sendfile gives {sent}, and read {read}"
 
     def do_list(self) -> None:
         for name in os.listdir(self.folder):
