@@ -69,5 +69,7 @@ tests_unit_mvcc_test_fallback_LDADD = $(MVCC_LIBS)
 UNIT += tests/unit/mvcc/test_mirror_arrivals
 tests_unit_mvcc_test_mirror_arrivals_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS) -lpthread
 
+UNIT += tests/unit/mvcc/test_mirror_differences
+tests_unit_mvcc_test_mirror_differences_LDADD = $(tests_unit_mvcc_test_mirror_copy_LDADD)
 UNIT += tests/unit/mvcc/test_mirror_copy
 tests_unit_mvcc_test_mirror_copy_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS) -lpthread

@@ -159,6 +159,31 @@ static void put_batches(struct tree *tree, const char *folder, int count, int ke
     }
 }
 
+/* Returns the steps for the events of one revision that fills a new folder, within a factor of two.
+ */
+static size_t new_folder_steps(struct tree *tree, const char *folder, int keys)
+{
+    put_batches(tree, folder, 1, keys);
+    struct history_query missed = {.kind = HISTORY_EVENTS,
+                                   .revision = newest(tree) - 1,
+                                   .other = newest(tree),
+                                   .is_internal = true};
+    struct kv_request request = {.kind = KV_HISTORY_QUERY, .query = &missed};
+    size_t steps = 1;
+    while (store_read(tree->store, &request, steps) == ERR_BUSY)
+        steps *= 2;
+    assert_int_equal(request.history->count, keys);
+    kv_request_release(&request);
+    return steps;
+}
+
+static void missed_events_cost_in_proportion_to_their_number(void **state)
+{
+    tree_put(*state, "/first", "x");
+    size_t few = new_folder_steps(*state, "/few", 6);
+    assert_in_range(new_folder_steps(*state, "/many", 96), few, 32 * few);
+}
+
 static void a_search_that_reaches_its_bound_can_be_continued(void **state)
 {
     struct tree *tree = *state;
@@ -188,6 +213,7 @@ int main(void)
         TEST(earlier_levels_refuse_the_new_entries),
         TEST(times_resolve_over_pauses_gaps_and_compaction),
         TEST(the_cost_of_a_log_does_not_grow_with_other_revisions),
+        TEST(missed_events_cost_in_proportion_to_their_number),
         TEST(a_search_that_reaches_its_bound_can_be_continued),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
