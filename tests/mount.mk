@@ -122,7 +122,7 @@ upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS) upgrade-check-certificate
 # Tests of client mounts.
 EXTRA_DIST += tests/mount/client.sh tests/mount/folder_events.py tests/mount/order.py tests/mount/requests.py \
 	tests/mount/events.py \
-	tests/mount/calls.py tests/mount/sent.py
+	tests/mount/calls.py tests/mount/cut_listing.py tests/mount/sent.py
 
 FUZZ += tests/fuzz/fuzz_client
 tests_fuzz_fuzz_client_SOURCES = tests/fuzz/fuzz_client.c $(FUZZ_MAIN)

@@ -6,6 +6,7 @@
 #include "fs/tree/lookup_cache.h"
 #include "fs/tree/task.h"
 #include "fs/tree/unfinished.h"
+#include "proto/history.h"
 
 static void forget_name(struct fs *fs, const struct node *node)
 {
@@ -162,10 +163,15 @@ static void walk_from(struct fs *fs, const struct kv_changed *changed, size_t to
     place.is_replacement = is_last && is_replacement(fs, changed);
     place.has_ended = changed->changes & KV_CHANGED_NAME && (is_last || place.key.size == top) &&
                       !is_moving(fs, changed) && is_older(node, changed->revision);
+    bool is_name_changed = top && place.key.size >= top;
     if (place.has_ended)
         note_ended(node);
-    else if (node && top && place.key.size >= top)
+    else if (node && is_name_changed)
         node->unlinked_ms = fs_now_ms();
+    if (node && is_name_changed)
+        node_set_deleted(node, !is_moving(fs, changed) && changed->revision != fs->left_revision);
+    if (changed->may_be_rename && (is_last || is_name_changed))
+        node_displace(&fs->nodes, node);
     step_changed(fs, &place, top, changed);
     if (is_last)
         own_value_changed(fs, node, changed->changes);
@@ -258,8 +264,12 @@ static void move_nodes(struct fs *fs, const struct notify_place *from, const str
     if (to->node)
         forget_name(fs, to->node);
     bool is_pending = (from->node && from->node->pending) || (to->node && to->node->pending);
-    if (is_pending || (!from->node && !to->has_ended))
-        return;                         /* a pending node is of a file that no other host knows */
+    if (is_pending || (!from->node && !to->has_ended)) {
+        /* A pending node is of a file that no other host knows. */
+        node_displace(&fs->nodes, from->node);
+        node_displace(&fs->nodes, is_exchange ? to->node : NULL);
+        return;
+    }
     struct node *folder = node_of_folder(fs, from->key), *new_folder = node_of_folder(fs, to->key);
     if (is_exchange)
         node_exchange(&fs->nodes, folder, name, STEP_COMPONENT, new_folder, new_name, STEP_COMPONENT);
@@ -283,13 +293,27 @@ static void replay_followed(struct fs *fs, struct notify_place from, struct noti
     notify_move(fs, &from, &to, is_exchange);
 }
 
+/* What has key moves out of the prefix, where no node can follow. */
+static void note_left(struct fs *fs, struct bytes key, kv_rev revision)
+{
+    bool is_inside = bytes_starts_with(key, fs->layout.prefix);
+    if (!is_inside && !history_is_within(fs->layout.prefix, key))
+        return;
+    fs->left_revision = revision;
+    node_displace(&fs->nodes, is_inside ? place_of(fs, key).node : fs->nodes.root);
+}
+
 static void on_moved(struct kv_observer *observer, const struct kv_move *move, kv_rev revision,
                         bool own)
 {
     struct fs *fs = container_of(observer, struct fs, observer);
     struct bytes prefix = fs->layout.prefix;
-    if (!bytes_starts_with(move->from, prefix) || !bytes_starts_with(move->to, prefix))
+    if (!bytes_starts_with(move->from, prefix) || !bytes_starts_with(move->to, prefix)) {
+        note_left(fs, move->from, revision);
+        if (move->exchange)
+            note_left(fs, move->to, revision);
         return;                         /* to or from outside: a name that came, or one that went */
+    }
     bool is_followed = revision <= fs->moved_before;
     if (!is_followed)
         fs->renamed(fs, move, revision);

@@ -27,6 +27,15 @@ applied
 for host in "$plain" "$checked"; do mount -t tmpfs tmpfs "$host/local" && touch "$host/local/own"; done
 first_seeds="$(seeds "$plain") $(seeds "$checked")"
 
+for host in "$plain" "$checked"; do
+    is "the size of $host for df" "$(stat -f -c '%b %c' "$host")" "0 0"
+    folder=listed-${host##*/}
+    mkdir "$app/$folder"
+    silent "listings on $host" python3 "$SRCDIR/tests/mount/cut_listing.py" "$host/$folder" "$app/$folder"
+    rm -r "${app:?}/$folder"
+done
+applied
+
 # An undone change runs no command, and keeps inner mounts.
 hold
 count=$(runs)
