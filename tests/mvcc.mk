@@ -12,6 +12,9 @@ tests_unit_mvcc_test_names_LDADD = $(TREE_TEST_LIBS)
 UNIT += tests/unit/mvcc/test_rename
 tests_unit_mvcc_test_rename_LDADD = $(TREE_TEST_LIBS)
 
+UNIT += tests/unit/mvcc/test_survey
+tests_unit_mvcc_test_survey_LDADD = $(TREE_TEST_LIBS)
+
 UNIT += tests/unit/mvcc/test_session
 tests_unit_mvcc_test_session_LDADD = $(TREE_TEST_LIBS)
 

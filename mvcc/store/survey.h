@@ -12,13 +12,14 @@
 #include "mvcc/store/store.h"
 
 struct value_check {
-    struct revision next; /* the first value row that was not read yet */
+    struct revision next; /* the first value that was not read yet */
     kv_rev last;          /* later values are left out */
     uint64_t bytes;       /* read so far */
     bool is_done;
 };
 
-/* Reads about a MiB of values, and advances check. */
+/* Reads about a MiB of values, each with all its rows. Sets check->is_done, or advances
+ * check->next. */
 enum err_code store_check_values(struct store *store, struct value_check *check,
                                  struct err *err) MUST_USE;
 

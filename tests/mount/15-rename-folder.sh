@@ -67,4 +67,9 @@ END
 if optional python3; then
     silent "written while its folder moved" python3 "$work/writer.py" "$mnt/here" "$mnt/there"
 fi
+
+# A value of 1 MiB fills a step of the check of the store, and a rename adds a row behind it.
+head -c 1M /dev/urandom >"$mnt/part"
+mv "$mnt/part" "$mnt/megabyte"
+ends 0 timeout "$WAIT_S" "$program" verify --quiet "$mnt"
 finish
