@@ -1,6 +1,6 @@
 # Tests of the command line and its client library.
 EXTRA_DIST += tests/script/restart_client.py
-EXTRA_DIST += tests/script/screen.py
+EXTRA_DIST += tests/script/screen.py tests/script/stuck_etcd.py
 EXTRA_DIST += tests/script/ctrl_c.py
 
 UNIT += tests/unit/cluster/test_report

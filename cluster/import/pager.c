@@ -1,5 +1,6 @@
 #include "cluster/import/pager.h"
 
+#include "proto/base/check.h"
 #include "proto/base/limits.h"
 
 #define KEYS_FIRST 4
@@ -74,9 +75,16 @@ static void widen(struct pager *pager)
     pager->step *= 2;
 }
 
+bool pager_accepts(const struct pager *pager, const struct kv_range_result *range)
+{
+    return !range->more || (range->count && bytes_compare(range->items[range->count - 1].key,
+                                                          buf_bytes(&pager->from)) >= 0);
+}
+
 void pager_advance(struct pager *pager, const struct source_page *page)
 {
     const struct kv_range_result *range = &page->range;
+    CHECK(pager_accepts(pager, range));
     if (range->count) {
         adjust_limit(pager, page);
         pager->step = 1;

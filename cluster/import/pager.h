@@ -26,7 +26,9 @@ void pager_init_below(struct pager *pager, struct bytes prefix);
 void pager_release(struct pager *pager);
 /* Returns the next range, which borrows from pager until pager_advance. */
 struct kv_range pager_range(const struct pager *pager);
-/* Moves behind page, the response to that range. */
+/* Returns false if range, the response to it, announces more keys but would not advance pager. */
+bool pager_accepts(const struct pager *pager, const struct kv_range_result *range);
+/* Moves behind page, a response that pager accepts. */
 void pager_advance(struct pager *pager, const struct source_page *page);
 
 #endif

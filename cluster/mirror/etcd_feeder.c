@@ -535,6 +535,7 @@ static void on_response(void *context, struct bytes message, const struct err *e
 {
     struct etcd_feeder *etcd = of_link(context);
     page_handler *on_page = etcd->session.on_page;
+    bool is_paging = on_page == on_seed_page || on_page == on_page_to_compare;
     struct arena arena = {0};
     struct etcd_page page;
     etcd->session.on_page = NULL;
@@ -551,6 +552,8 @@ static void on_response(void *context, struct bytes message, const struct err *e
         fail(etcd, ERR_CORRUPT, "its response to a range is malformed");
     else if (on_page != on_newest && page.cluster_id != etcd->session.position.cluster_id)
         fail_until_adopted(etcd, "its cluster id has changed");
+    else if (is_paging && !pager_accepts(&etcd->session.pager, &page.range))
+        fail(etcd, ERR_CORRUPT, "it has sent keys out of order");
     else
         on_page(etcd, &page);
     arena_release(&arena);

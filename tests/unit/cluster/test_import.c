@@ -127,11 +127,29 @@ static void pages_cover_all_keys_cheaply(void **state)
     read_all((size_t)REQUEST_SIZE_MAX);
 }
 
+static void a_page_that_does_not_advance_is_refused(void **state)
+{
+    struct kv_item item = {.key = BYTES_LITERAL("/p/b")};
+    struct source_page page = {.range = {.items = &item, .count = 1, .total = 2, .more = true}};
+    struct pager pager;
+    (void)state;
+    pager_init_below(&pager, BYTES_LITERAL("/p/"));
+    assert_false(pager_accepts(&pager, &(struct kv_range_result){.more = true}));
+    assert_true(pager_accepts(&pager, &page.range));
+    pager_advance(&pager, &page);
+    assert_false(pager_accepts(&pager, &page.range));
+    item.key = BYTES_LITERAL("/p/b\0");
+    assert_true(pager_accepts(&pager, &page.range));
+    assert_true(pager_accepts(&pager, &(struct kv_range_result){0}));
+    pager_release(&pager);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(loaded_rows_make_a_valid_store),
         cmocka_unit_test(pages_cover_all_keys_cheaply),
+        cmocka_unit_test(a_page_that_does_not_advance_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
