@@ -10,6 +10,9 @@ tests_unit_history_test_times_LDADD = $(TREE_TEST_LIBS)
 UNIT += tests/unit/history/test_queries
 tests_unit_history_test_queries_LDADD = $(TREE_TEST_LIBS)
 
+UNIT += tests/unit/history/test_feed
+tests_unit_history_test_feed_LDADD = $(TREE_TEST_LIBS)
+
 UNIT += tests/unit/history/test_commands
 tests_unit_history_test_commands_LDADD = libcluster.a $(TREE_TEST_LIBS) $(NET_LIBS)
 

@@ -6,7 +6,8 @@
 #include "mvcc/history/source.h"
 #include "proto/feed.h"
 
-/* ret lives in the source's arena. */
+/* ret lives in the source's arena. ret->next differs from the query's cursor, unless the query only
+ * checks, or the host may have nothing newer. Errors: those of struct feed_query, IO, CORRUPT. */
 enum err_code feed_read(const struct history_source *source, const struct feed_query *query,
                         struct feed_page *ret) MUST_USE;
 

@@ -417,6 +417,9 @@ static enum err_code walk_step(struct store *store, struct walk *walk, bool *ret
     enum err_code code = rows_gather(store, &view, walk, rows, &count, ret_more, err);
     if (code)
         return code;
+    /* Only damaged rows repeat a revision. The walk would never get past them. */
+    if (*ret_more && revision_compare(rows[count].revision, walk->cursor) <= 0)
+        return err_set(err, ERR_CORRUPT, "the changes of the store are out of order");
     struct view_iterator *keys = view_iterator_new(&view);
     for (size_t i = 0; i < count && !code; i++)
         code = look_at(store, walk, &view, keys, &rows[i], err);

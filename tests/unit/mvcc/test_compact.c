@@ -3,7 +3,7 @@
  * compaction has made obsolete. */
 #include "mvcc/store/store.h"
 
-#include "mvcc/index/revision.h"
+#include "mvcc/index/index.h"
 #include "proto/base/limits.h"
 #include "proto/base/rand.h"
 #include "tests/unit/mvcc/store_fixture.h"
@@ -448,6 +448,70 @@ static void nor_the_keys_behind_a_new_one(void **state)
     check_steps(world);
 }
 
+/* ---- progress ---- */
+
+/* The row has more changes than a step, and they all claim the same revision. */
+static void a_walk_that_cannot_get_past_a_damaged_row_fails(void **state)
+{
+    struct world *world = *state;
+    struct backend *backend = &world->graves.backend;
+    uint8_t key[1 + REVISION_SIZE] = {COLUMN_REVISION};
+    struct buf row = {0}, repeated = {0};
+    bool done;
+    kv_rev revision;
+    uint64_t bytes;
+    fixture_put(world->store, B("/a"), B("value"));
+    revision_encode(key + 1, (struct revision){store_revision(world->store), 0});
+    assert_ok(fixture_compact(world->store, store_revision(world->store)));
+    struct backend_op op = {.key = bytes_of(key, sizeof key)};
+    assert_ok(backend->ops->get(backend, NULL, op.key, &row, NULL));
+    buf_append(&repeated, buf_bytes(&row));
+    for (int i = 0; i < COMPACT_STEP_ROWS; i++)
+        buf_append(&repeated, bytes_skip(buf_bytes(&row), sizeof(kv_time)));
+    op.value = buf_bytes(&repeated);
+    assert_ok(backend->ops->write(backend, &op, 1, NULL));
+    assert_ok(store_compact_step(world->store, &done, &revision, &bytes, NULL));
+    assert_err(store_compact_step(world->store, &done, &revision, &bytes, NULL), CORRUPT);
+    buf_release(&row);
+    buf_release(&repeated);
+}
+
+static kv_rev reclaimed; /* the values below this revision */
+
+static uint64_t huge_size(struct backend *backend, struct bytes from, struct bytes to)
+{
+    (void)backend, (void)from, (void)to;
+    return UINT64_MAX;
+}
+
+static void note_reclaimed(struct backend *backend, struct bytes from, struct bytes to)
+{
+    (void)backend;
+    if (from.data[0] != COLUMN_VALUE)
+        return;
+    assert_int_equal(get_be64(from.data + 1), reclaimed);
+    reclaimed = (kv_rev)get_be64(to.data + 1);
+}
+
+static void reclaiming_passes_revisions_that_are_larger_than_a_step(void **state)
+{
+    struct world *world = *state;
+    static struct backend_ops ops;
+    ops = graves_ops;
+    ops.disk_size = huge_size;
+    ops.reclaim = note_reclaimed;
+    for (int i = 0; i < 10; i++)
+        fixture_put(world->store, B("/a"), B("value"));
+    kv_rev floor = store_revision(world->store);
+    assert_ok(fixture_compact(world->store, floor));
+    world->graves.backend.ops = &ops;
+    for (kv_rev step = 1; step <= floor; step++) {
+        store_reclaim_step(world->store);
+        assert_int_equal(reclaimed, step);
+        assert_int_equal(store_reclaim_is_due(world->store, false), step < floor);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -456,6 +520,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_step_does_not_pass_what_others_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(nor_the_keys_behind_a_new_one, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_walk_that_cannot_get_past_a_damaged_row_fails, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(reclaiming_passes_revisions_that_are_larger_than_a_step,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
