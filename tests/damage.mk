@@ -7,6 +7,9 @@ tests_unit_mvcc_test_table_check_LDADD = $(MVCC_LIBS)
 UNIT += tests/unit/mvcc/test_unfinished_edit
 tests_unit_mvcc_test_unfinished_edit_LDADD = $(MVCC_LIBS)
 
+UNIT += tests/unit/cluster/test_archive
+tests_unit_cluster_test_archive_LDADD = $(CLUSTER_LDADD)
+
 UNIT += tests/unit/cluster/test_damage_record
 tests_unit_cluster_test_damage_record_LDADD = $(CLUSTER_LDADD)
 

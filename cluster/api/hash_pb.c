@@ -74,6 +74,7 @@ static void page_answer(struct unary *unary)
     }
     struct bytes last = range->items[range->count - 1].key;
     CHECK(last.size < sizeof hashing->next);
+    CHECK(bytes_compare(last, bytes_of(hashing->next, hashing->next_size)) >= 0);
     /* The smallest key after last is last with a NUL byte appended. */
     memcpy(hashing->next, last.data, last.size);
     hashing->next[last.size] = 0;

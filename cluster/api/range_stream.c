@@ -3,6 +3,7 @@
 #include "cluster/api/response.h"
 #include "cluster/api/unary.h"
 #include "mvcc/index/range.h"
+#include "proto/base/check.h"
 #include "proto/base/wire.h"
 #include "proto/request.h"
 
@@ -93,6 +94,7 @@ static void on_read(struct unary *unary);
 
 static void continue_after(struct unary *unary, const struct kv_item *last)
 {
+    CHECK(bytes_compare(last->key, unary->request.range.after) > 0);
     struct bytes after = keep_last_key(unary, last->key);
     unary_again(unary, KV_RANGE, on_read);
     unary->request.range = next_read(unary->user, after);

@@ -16,6 +16,7 @@
 
 #include "mvcc/backend/batch.h"
 #include "mvcc/backend/values_internal.h"
+#include "proto/base/check.h"
 #include "proto/base/mem.h"
 
 #define STEP_ROWS 65536
@@ -192,6 +193,7 @@ static enum err_code scan(struct step *step, struct bytes last, visit_row *visit
     }
     if (!code)
         code = rows->ops->status(rows, err);
+    CHECK(code || step->is_at_end || bytes_compare(rows->ops->key(rows), buf_bytes(next_key)) > 0);
     buf_assign(next_key, code || step->is_at_end ? last : rows->ops->key(rows));
     rows->ops->free(rows);
     tables->ops->snapshot_free(tables, snapshot);

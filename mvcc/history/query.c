@@ -8,6 +8,7 @@
 #include "mvcc/history/times.h"
 #include "mvcc/history/undo.h"
 #include "mvcc/index/range.h"
+#include "proto/base/check.h"
 #include "proto/base/limits.h"
 
 #define PAGE_BYTES_MAX ((size_t)4 * MIB)
@@ -102,6 +103,7 @@ static enum err_code run_log(const struct history_source *source, const struct h
         }
     }
     note_reader_release(&notes);
+    CHECK(code || !ret->next || ret->next < start);
     return code ? code : effect_test_traits(source, query, ret);
 }
 
@@ -147,6 +149,13 @@ static bool page_add(struct tree_visitor *visitor, const struct tree_pair *pair)
     return !result->more;
 }
 
+/* The next page begins after the last key of this one. */
+static bool page_advances(const struct history_query *query, const struct history_result *result)
+{
+    return !result->more || !query->has_after ||
+           bytes_compare(result->differences[result->count - 1].key, query->after) > 0;
+}
+
 static enum err_code add_digests(const struct history_source *source, kv_rev revision,
                                  struct history_result *ret)
 {
@@ -177,6 +186,7 @@ static enum err_code run_diff(const struct history_source *source,
         code = pins_check_source(source, &query->scope, comparison.after, &pin);
     if (!code)
         code = compare_trees(source, &comparison, &page.visitor);
+    CHECK(page_advances(query, ret));
     return code || !query->want_digests ? code : add_digests(source, comparison.after, ret);
 }
 
@@ -200,6 +210,7 @@ static enum err_code run_effect(const struct history_source *source,
         }
     }
     effect_release(&effect);
+    CHECK(page_advances(query, ret));
     return code;
 }
 

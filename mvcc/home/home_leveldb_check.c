@@ -9,6 +9,7 @@
 #include "mvcc/home/home_files.h"
 #include "mvcc/home/home_internal.h"
 #include "mvcc/home/table_check.h"
+#include "proto/base/check.h"
 #include "proto/base/mem.h"
 
 #define ALIGNMENT ((size_t)4 * KIB)   /* of direct reads */
@@ -107,6 +108,7 @@ enum err_code leveldb_check_step(const char *store, struct home_check *check, st
         if (code == ERR_NOT_FOUND)
             code = check_dropped(store, table->number, err);
         if (!code || code == ERR_CORRUPT) {
+            CHECK(table->number > check->done);
             check->done = table->number;
             check->bytes += table->size;
         }

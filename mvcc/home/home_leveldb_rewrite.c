@@ -16,6 +16,7 @@
 #include "mvcc/backend/manifest.h"
 #include "mvcc/backend/values.h"
 #include "mvcc/home/home_internal.h"
+#include "proto/base/check.h"
 
 #define RANGE_BYTES (32 * MIB) /* of tables in one step; a stop of the member waits for it */
 #define ABOVE_ALL_KEYS BYTES_LITERAL("\xff")
@@ -127,7 +128,9 @@ enum err_code leveldb_rewrite_merge(const char *store, struct backend *backend,
     code = inspect_range(store, rewrite, &after, err);
     if (code || after.has_old_table || after.deepest_level > before.deepest_level)
         return code;
-    buf_assign(&rewrite->from, buf_bytes(&rewrite->to));
     rewrite->is_done = bytes_equal(buf_bytes(&rewrite->to), ABOVE_ALL_KEYS);
+    CHECK(rewrite->is_done ||
+          bytes_compare(buf_bytes(&rewrite->to), buf_bytes(&rewrite->from)) > 0);
+    buf_assign(&rewrite->from, buf_bytes(&rewrite->to));
     return ERR_OK;
 }

@@ -10,6 +10,7 @@
  * Value files have a collector of their own (mvcc/backend/values.h).
  */
 #include "mvcc/store/store_internal.h"
+#include "proto/base/check.h"
 #include "proto/base/limits.h"
 
 #define RECLAIM_LEAST (64 * MIB) /* less is not worth a pass */
@@ -73,6 +74,7 @@ void store_reclaim_step(struct store *store)
         merge(store, 'r', 0, floor);
     }
     kv_rev end = piece_end(store, from, floor);
+    CHECK(end > from || end == floor);
     merge(store, 'v', from, end);
     store->reclaim_from = end < floor ? end : 0;
 }

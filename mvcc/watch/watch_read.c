@@ -2,6 +2,7 @@
 
 #include "mvcc/index/changes.h"
 #include "mvcc/store/store_internal.h"
+#include "proto/base/check.h"
 #include "proto/base/limits.h"
 
 struct scan {
@@ -109,6 +110,8 @@ static enum err_code read_all(struct scan *scan, struct err *err)
         code = revision_read(scan, &stop, err);
     if (!code && !scan->has_row && !stop)
         reading->covered = reading->to;
+    else
+        CHECK(code || reading->is_too_wide || reading->covered >= reading->from);
     return code;
 }
 

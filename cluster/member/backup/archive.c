@@ -180,6 +180,7 @@ enum err_code archive_write(struct archive_writer *writer, size_t size, struct b
     if (*ret_left == 0)
         archive_encode_row(BYTES_LITERAL(ARCHIVE_SUMS_KEY), archive_sums_finish(&writer->sums),
                            ret);
+    CHECK(code || ret->size > begin);
     writer->size += ret->size - begin;
     if (*ret_left == 0) {
         size_t zeros = ARCHIVE_SIZES_SIZE + padding_after(writer->size + ARCHIVE_SIZES_SIZE);

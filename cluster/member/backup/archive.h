@@ -25,9 +25,10 @@ struct archive_writer;
 struct archive_writer *archive_writer_new(struct backend *backend);
 /* Frees writer. NULL is fine. */
 void archive_writer_free(struct archive_writer *writer);
-/* Appends the next size bytes to ret, or up to one row more. *ret_left estimates how many follow;
- * it is 0 at the end and only then. Errors as restore_describe. After one, ret has the rows before
- * it, and the call may be repeated: it succeeds once a damaged value has been repaired. */
+/* Appends the next size bytes to ret, or up to one row more; size must not be 0. *ret_left
+ * estimates how many follow; it is 0 at the end and only then. Errors as restore_describe. After
+ * one, ret has the rows before it, and the call may be repeated: it succeeds once a damaged value
+ * has been repaired. */
 enum err_code archive_write(struct archive_writer *writer, size_t size, struct buf *ret,
                             uint64_t *ret_left, struct err *err) MUST_USE;
 

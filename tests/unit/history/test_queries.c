@@ -1,4 +1,4 @@
-/* Notes, times and the log of a folder. */
+/* Notes, times, the log of a folder, and pages of differences. */
 #include "tests/unit/history/fixture.h"
 
 static struct note note_of_newest(struct tree *tree, const char *key)
@@ -203,6 +203,38 @@ static void a_search_that_reaches_its_bound_can_be_continued(void **state)
     assert_int_equal(page.next, last - 5);
 }
 
+/* A client can name any key, also one outside the scope or among the records. */
+static void a_page_of_differences_begins_after_any_key(void **state)
+{
+    static const char *const keys[] = {".a", "/a", "/d", "/d-", "/d/e", "/d/e/f", "/d/g", "/d0"};
+    static const char *const others[] = {"", "/d/", KV_SYSTEM_PREFIX, KV_DIR_PREFIX "/d", "\xff"};
+    const struct history_scope scopes[] = {
+        scope_of("/d"), {HISTORY_FILE, B("/d")}, {HISTORY_EVERYTHING, BYTES_EMPTY}};
+    struct tree *tree = *state;
+    assert_ok(put_file(tree, "/first", B("1")));
+    kv_rev first = newest(tree);
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++) {
+        assert_ok(put_file(tree, keys[i], B("1")));
+        tree_mkdir(tree, keys[i]);
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(keys) + ARRAY_COUNT(others); i++) {
+        const char *after = i < ARRAY_COUNT(keys) ? keys[i] : others[i - ARRAY_COUNT(keys)];
+        /* From revision 0, the trees are walked. From a later one, the changed keys are read. */
+        for (size_t k = 0; k < 2 * ARRAY_COUNT(scopes); k++) {
+            struct history_query diff = {.kind = HISTORY_DIFF,
+                                         .scope = scopes[k / 2],
+                                         .revision = k % 2 ? first : 0,
+                                         .after = bytes_of_text(after),
+                                         .has_after = true,
+                                         .limit = 1};
+            struct history_result page = query(tree, diff);
+            assert_true(page.count || !page.more);
+            for (size_t d = 0; d < page.count; d++)
+                assert_true(bytes_compare(page.differences[d].key, diff.after) > 0);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +247,7 @@ int main(void)
         TEST(the_cost_of_a_log_does_not_grow_with_other_revisions),
         TEST(missed_events_cost_in_proportion_to_their_number),
         TEST(a_search_that_reaches_its_bound_can_be_continued),
+        TEST(a_page_of_differences_begins_after_any_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

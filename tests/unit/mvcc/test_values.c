@@ -509,6 +509,39 @@ static void erasing_leaves_no_garbage(void **state)
     assert_range(backend, 1, 99);
 }
 
+/* Writes count small rows behind the value number, where the row of its owners would be. */
+static void put_small_rows(struct backend *backend, unsigned number, size_t count)
+{
+    struct arena arena = {0};
+    struct backend_op *ops = ARENA_NEW_ARRAY(&arena, struct backend_op, count);
+    for (size_t i = 0; i < count; i++) {
+        uint8_t key[] = {'v', (uint8_t)number, (uint8_t)(i >> 8), (uint8_t)i};
+        ops[i] = (struct backend_op){.key = arena_copy(&arena, bytes_of(key, sizeof key)),
+                                     .value = BYTES_LITERAL("\2")};
+    }
+    assert_ok(backend->ops->write(backend, ops, count, NULL));
+    arena_release(&arena);
+}
+
+/* Each round has one more small row behind the first value. So the first step of both phases ends
+ * at the last value, then at the small row before it, and then at the value before that. */
+static void a_collection_continues_at_each_kind_of_row(void **state)
+{
+    enum { STEP_ROWS = 65536 };
+    struct backend *backend = ((struct rig *)*state)->backend;
+    values_enable(backend);
+    put_range(backend, 0, 3, SIZE);
+    put_small_rows(backend, 1, 1);
+    for (size_t count = STEP_ROWS - 3; count < STEP_ROWS; count++) {
+        put_small_rows(backend, 0, count);
+        put_range(backend, 0, 3, SIZE); /* most of the bytes become garbage */
+        put_range(backend, 0, 3, SIZE);
+        assert_ok(collect(backend));
+        assert_int_equal(values_disk_size(backend), 3 * SIZE);
+        assert_range(backend, 0, 3);
+    }
+}
+
 static struct backend *merging;
 
 static bool never(struct backend *tables)
@@ -724,6 +757,7 @@ int main(void)
         WITH_BACKEND(descriptors_and_small_files_are_bounded),
         WITH_BACKEND(checkpoints_come_after_a_bounded_number_of_bytes),
         WITH_BACKEND(erasing_leaves_no_garbage),
+        WITH_BACKEND(a_collection_continues_at_each_kind_of_row),
         cmocka_unit_test(writes_sync_only_beside_a_merge),
         WITH_BACKEND(the_collector_never_undoes_a_write),
         cmocka_unit_test(a_store_migrates_at_its_level_and_keeps_its_hash),
