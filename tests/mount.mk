@@ -59,7 +59,7 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/released/37763fe.tar.xz tests/released/f22810d.tar.xz tests/released/07ce177c.tar.xz \
 	tests/released/13e14e7b.tar.xz tests/released/9fc1aeb6.tar.xz \
 	tests/released/74dea5a2.tar.xz tests/released/bc36dc3f.tar.xz tests/released/308b9fe1.tar.xz \
-	tests/released/64a29e46.tar.xz \
+	tests/released/64a29e46.tar.xz tests/released/7e4bf599.tar.xz \
 	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
@@ -97,7 +97,7 @@ power-soak: all $(check_PROGRAMS) $(check_DATA)
 
 # make upgrade-check: members and clients of each release and of this program in one cluster. The old programs are
 # built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
-RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d 07ce177c 13e14e7b 9fc1aeb6 74dea5a2 bc36dc3f 308b9fe1 64a29e46
+RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d 07ce177c 13e14e7b 9fc1aeb6 74dea5a2 bc36dc3f 308b9fe1 64a29e46 7e4bf599
 OLD_CONCORDFS = $(RELEASES:%=released-%/concordfs)
 upgrade_test = $(soak_environment) CI=true $(srcdir)/tests/isolate --network
 EXTRA_DIST += tests/released/build

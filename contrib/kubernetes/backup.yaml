@@ -84,7 +84,7 @@ spec:
                 - {name: backups, mountPath: /backups}
           containers:
             - name: verify
-              image: localhost/concordfs:1.2.1
+              image: localhost/concordfs:2.0.0
               env:
                 - {name: KEEP, value: "14"}
               command:

@@ -57,7 +57,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: concordfs}
       containers:
         - name: member
-          image: localhost/concordfs:1.2.1
+          image: localhost/concordfs:2.0.0
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -53,6 +53,7 @@ static void test_without_a_role_the_report_decides(void **state)
     assert_int_equal(judge("/app/", plain, sync_of("")), RULES_OBSTACLE_OLDER);
     assert_int_equal(judge("/app/", plain, sync_of("0.8.0")), RULES_OBSTACLE_NONE);
     assert_int_equal(judge("/app/", plain, sync_of("0.10.0")), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/app/", plain, sync_of("2.0.0")), RULES_OBSTACLE_NONE);
     assert_int_equal(judge("/", plain, sync_of("0.8.0")), RULES_OBSTACLE_ABOVE);
     assert_int_equal(judge("/db/", plain, sync_of("0.7.0")), RULES_OBSTACLE_NONE);
     assert_int_equal(judge("/app/", plain, &mount_04), RULES_OBSTACLE_NONE);
