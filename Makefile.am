@@ -18,7 +18,7 @@ dist_man_MANS =
 BUILT_SOURCES =
 CLEANFILES =
 TESTS =
-EXTRA_DIST = LICENSE NEWS README.md .clang-format .clang-tidy .shellcheckrc .ci/run
+EXTRA_DIST = LICENSE NEWS README.md .clang-format .clang-tidy .shellcheckrc .ci/run .ci/tests
 
 # A test finds its data under SRCDIR and what was built under BUILDDIR, both absolute. One that
 # hangs is ended. Each is a session, because Linux divides the CPU among sessions: a test in the

@@ -49,7 +49,7 @@ COUNT = 200
 mutate:
 	@$(MKDIR_P) mutate
 	@$(MAKE) -s distdir distdir=mutate/dist >/dev/null
-	@$(srcdir)/contrib/mutate --count $(COUNT) --seed $(or $(SEED),1) --only '$(ONLY)' \
+	@$(isolated) --network $(srcdir)/contrib/mutate --count $(COUNT) --seed $(or $(SEED),1) --only '$(ONLY)' \
 	  $(if $(RETRY),--retry) mutate/dist mutate
 
 # make fuzz TARGET=record [FUZZ_SECONDS=60]

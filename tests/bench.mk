@@ -9,7 +9,7 @@ EXTRA_DIST += tests/bench/aged.sh tests/bench/bench.sh
 
 .PHONY: bench
 bench: concordfs tests/bench/bench_fs tests/bench/empty-fuse
-	BUILDDIR='$(abs_top_builddir)' $(SHELL) $(srcdir)/tests/bench/bench.sh $(WORKLOADS)
+	$(isolated) --network $(SHELL) $(srcdir)/tests/bench/bench.sh $(WORKLOADS)
 
 EXTRA_PROGRAMS += tests/bench/bench_member
 tests_bench_bench_member_SOURCES = tests/bench/bench_member.c tests/bench/bench.c \
@@ -41,22 +41,22 @@ EXTRA_DIST += tests/bench/bench_cluster.sh
 # Three members on this machine. "make bench-cluster WORKLOADS='kill join'"; FULL=1 takes half an hour.
 .PHONY: bench-cluster
 bench-cluster: concordfs tests/bench/bench_cluster tests/bench/bench_visibility
-	BUILDDIR='$(abs_top_builddir)' $(SHELL) $(srcdir)/tests/bench/bench_cluster.sh $(WORKLOADS)
+	$(isolated) --network $(SHELL) $(srcdir)/tests/bench/bench_cluster.sh $(WORKLOADS)
 
 # Files on a follower with reads=lease and reads=strict; BASELINE=PROGRAM compares each with another build.
 EXTRA_DIST += tests/bench/bench_leases.sh tests/bench/bench_leases.py
 .PHONY: bench-leases
 bench-leases: concordfs
-	BUILDDIR='$(abs_top_builddir)' BASELINE='$(BASELINE)' $(SHELL) $(srcdir)/tests/bench/bench_leases.sh $(WORKLOADS)
+	BASELINE='$(BASELINE)' $(isolated) --network $(SHELL) $(srcdir)/tests/bench/bench_leases.sh $(WORKLOADS)
 
 # These need root. Each script describes the options that BENCH_FLAGS can give it.
 EXTRA_DIST += tests/bench/bench_failover.py tests/bench/bench_wan.py tests/bench/three_mounts.py
 BENCH_BUILDS = '$(abs_top_builddir)/concordfs' $(if $(BASELINE),'$(BASELINE)')
 .PHONY: bench-failover bench-wan
 bench-failover: concordfs
-	@python3 -B $(srcdir)/tests/bench/bench_failover.py $(BENCH_BUILDS) $(BENCH_FLAGS)
+	@$(isolated) --network python3 -B $(srcdir)/tests/bench/bench_failover.py $(BENCH_BUILDS) $(BENCH_FLAGS)
 bench-wan: concordfs
-	@python3 -B $(srcdir)/tests/bench/bench_wan.py $(BENCH_BUILDS) $(BENCH_FLAGS)
+	@$(isolated) --network python3 -B $(srcdir)/tests/bench/bench_wan.py $(BENCH_BUILDS) $(BENCH_FLAGS)
 
 EXTRA_PROGRAMS += tests/bench/bench_scale
 tests_bench_bench_scale_SOURCES = tests/bench/bench_scale.c tests/bench/bench.c tests/bench/bench.h
@@ -66,32 +66,32 @@ EXTRA_DIST += tests/bench/bench_scale.sh
 # Large requests at 100,000 and at 1,000,000 keys; goes on where it was stopped.
 .PHONY: bench-scale
 bench-scale: concordfs tests/bench/bench_scale
-	BUILDDIR='$(abs_top_builddir)' $(SHELL) $(srcdir)/tests/bench/bench_scale.sh $(COUNTS)
+	$(isolated) --network $(SHELL) $(srcdir)/tests/bench/bench_scale.sh $(COUNTS)
 
 EXTRA_DIST += tests/bench/bench_etcd.sh tests/bench/device.sh
 
 # Beside etcd: "make bench-etcd WORKLOADS='put-64 get-64'". Needs what tests/etcd needs.
 .PHONY: bench-etcd
 bench-etcd: concordfs
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_etcd.sh $(WORKLOADS)
+	@$(isolated) bash $(srcdir)/tests/bench/bench_etcd.sh $(WORKLOADS)
 
 # What large files cost the device, and small files beside them: "make bench-values MIB=200". Needs root.
 EXTRA_DIST += tests/bench/bench_values.py
 .PHONY: bench-values
 bench-values: concordfs
-	@python3 $(srcdir)/tests/bench/bench_values.py '$(abs_top_builddir)/concordfs' '$(abs_top_srcdir)'
+	@$(isolated) --network python3 $(srcdir)/tests/bench/bench_values.py '$(abs_top_builddir)/concordfs' '$(abs_top_srcdir)'
 
 EXTRA_DIST += tests/bench/bench_rollout.sh
 .PHONY: bench-rollout
 bench-rollout: concordfs
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_rollout.sh
+	@$(isolated) --network bash $(srcdir)/tests/bench/bench_rollout.sh
 
 EXTRA_DIST += tests/bench/bench_client.sh
 .PHONY: bench-client
 bench-client: concordfs
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_client.sh
+	@$(isolated) --network bash $(srcdir)/tests/bench/bench_client.sh
 
 EXTRA_DIST += tests/bench/bench_backup.sh
 .PHONY: bench-backup
 bench-backup: concordfs tests/script/many
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_backup.sh
+	@$(isolated) --network bash $(srcdir)/tests/bench/bench_backup.sh

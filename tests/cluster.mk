@@ -216,7 +216,7 @@ EXTRA_DIST += tests/script/overload tests/script/overload.py tests/script/outage
 # Clients that do not read, under a memory cap; then 5,000 TLS clients at once. Needs root.
 .PHONY: overload
 overload: concordfs
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/overload
+	@$(isolated) --network $(srcdir)/tests/script/overload
 
 # Tests of credentials, watches, locks and elections.
 EXTRA_DIST += tests/script/credentials.py

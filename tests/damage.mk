@@ -21,5 +21,5 @@ tests_fuzz_fuzz_damage_LDFLAGS = $(FUZZ_LINK_FLAGS)
 # make damage-check TRIALS=300 goes on where it was stopped; a fresh start is after "rm damage-check.results".
 .PHONY: damage-check
 damage-check: all
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' FIRST=1 TRIALS='$(or $(TRIALS),30)' \
-	  RESULTS='$(abs_top_builddir)/damage-check.results' $(srcdir)/tests/script/damage-check
+	@FIRST=1 TRIALS='$(or $(TRIALS),30)' \
+	  RESULTS='$(abs_top_builddir)/damage-check.results' $(isolated) --network $(srcdir)/tests/script/damage-check

@@ -10,28 +10,28 @@ EXTRA_DIST += tests/etcd/README.md tests/etcd/lib.sh tests/etcd/compare tests/et
 REQUESTS = 200000
 .PHONY: etcd-compare etcd-differ etcd-kills etcd-python etcd-watchers etcd-floods etcd-outage
 etcd-compare: all
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/etcd/compare || test $$? = 77
+	@$(isolated) $(srcdir)/tests/etcd/compare || test $$? = 77
 
 # A fresh start is after "rm etcd-differ.state".
 etcd-differ: all
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' REQUESTS='$(REQUESTS)' SEED='$(SEED)' \
+	@REQUESTS='$(REQUESTS)' SEED='$(SEED)' \
 	  AUTH='$(AUTH)' GATEWAY='$(GATEWAY)' \
-	  $(srcdir)/tests/etcd/differ-rounds || test $$? = 77
+	  $(isolated) $(srcdir)/tests/etcd/differ-rounds || test $$? = 77
 
 etcd-python: all
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/etcd/python || test $$? = 77
+	@$(isolated) $(srcdir)/tests/etcd/python || test $$? = 77
 
 KILL_SECONDS = 30
 etcd-kills: all
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' KILL_SECONDS='$(KILL_SECONDS)' \
-	  $(srcdir)/tests/etcd/leader-kills || test $$? = 77
+	@KILL_SECONDS='$(KILL_SECONDS)' \
+	  $(isolated) $(srcdir)/tests/etcd/leader-kills || test $$? = 77
 
 etcd-watchers: all
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/etcd/many-watchers || test $$? = 77
+	@$(isolated) $(srcdir)/tests/etcd/many-watchers || test $$? = 77
 
 etcd-floods: all
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/etcd/flooded || test $$? = 77
+	@$(isolated) $(srcdir)/tests/etcd/flooded || test $$? = 77
 
 CUTS = 35 240 720
 etcd-outage: concordfs
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/etcd/outage $(CUTS) || test $$? = 77
+	@$(isolated) $(srcdir)/tests/etcd/outage $(CUTS) || test $$? = 77

@@ -55,9 +55,9 @@ tests_fuzz_fuzz_steps_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 .PHONY: advice-check
 advice-check: concordfs
-	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/rollout-advice
-	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/advice-members
-	FULL=1 BUILDDIR='$(abs_top_builddir)' $(abs_top_srcdir)/tests/script/advice-hosts
+	FULL=1 $(isolated) --network $(abs_top_srcdir)/tests/script/rollout-advice
+	FULL=1 $(isolated) --network $(abs_top_srcdir)/tests/script/advice-members
+	FULL=1 $(isolated) --network $(abs_top_srcdir)/tests/script/advice-hosts
 
 UNIT += tests/unit/cluster/test_standing
 tests_unit_cluster_test_standing_LDADD = libcluster.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS)
@@ -70,8 +70,8 @@ tests_unit_cluster_test_wait_warnings_LDADD = $(CLUSTER_LDADD)
 
 .PHONY: warnings-check
 warnings-check: concordfs tests/bench/bench_fleet
-	GENERATOR='$(abs_top_builddir)/tests/bench/bench_fleet' BUILDDIR='$(abs_top_builddir)' \
-	    $(abs_top_srcdir)/tests/script/host-warnings
+	GENERATOR='$(abs_top_builddir)/tests/bench/bench_fleet' \
+	    $(isolated) --network $(abs_top_srcdir)/tests/script/host-warnings
 
 UNIT += tests/unit/fleet/test_exclusions
 tests_unit_fleet_test_exclusions_LDADD = $(CLUSTER_LDADD)
@@ -94,4 +94,4 @@ bench-fleet: concordfs tests/bench/bench_fleet
 	    '$(abs_top_srcdir)'/tests/bench/bench_fleet.c '$(abs_top_srcdir)'/tests/bench/bench.c \
 	    $(tests_bench_bench_fleet_LDFLAGS) $(tests_bench_bench_fleet_LDADD) \
 	    -o '$(abs_top_builddir)'/tests/bench/bench_fleet_baseline; }
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_fleet.sh
+	@$(isolated) bash $(srcdir)/tests/bench/bench_fleet.sh

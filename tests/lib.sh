@@ -40,7 +40,7 @@
 #   skip REASON                   exits with 77
 #   need_command NAME..           skips the test if a command is missing; so do need_root, need_fuse
 #   optional NAME                 tests whether the command exists
-#   need_program                  dies if $program is not built
+#   need_program                  dies if $program is not built, and skips if tests/isolate could not hide the host's own
 #
 # Resources.
 #
@@ -61,6 +61,8 @@
 #   has_report LOG                tests whether it has a sanitizer's report, a failed CHECK or a crash
 set -u
 export LC_ALL=C
+# Tests that install packages do not run under tests/isolate, and their containers inherit the environment.
+unset CONCORDFS_ENDPOINTS
 : "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${CI:=}" "${WAIT_S:=120}"
 program=${CONCORDFS:-$BUILDDIR/concordfs}
 checks=0 failures=0 lib_exit_status=1
@@ -103,7 +105,10 @@ need_command() {
 }
 need_root() { [ "$(id -u)" = 0 ] || skip "must be root"; }
 need_fuse() { { [ -c /dev/fuse ] && [ -w /dev/fuse ]; } || skip "there is no usable /dev/fuse"; }
-need_program() { [ -x "$program" ] || die "there is no $program"; }
+need_program() {
+    [ -x "$program" ] || die "there is no $program"
+    [ -z "${HOST_MEMBER-}" ] || skip "this host uses concordfs ($HOST_MEMBER), and hiding that needs root and namespaces"
+}
 optional() {
     ! command -v "$1" >/dev/null || return 0
     [ "$CI" != true ] || wrong "there is no $1"

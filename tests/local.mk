@@ -3,6 +3,9 @@
 noinst_HEADERS += tests/test.h
 EXTRA_DIST += tests/isolate tests/timed tests/older tests/mapping-tests tests/lib.sh tests/openssl.cnf
 
+# Starts the script of any other target than "check". Those that install packages cannot use it, and run the program in containers.
+isolated = SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/isolate
+
 UNIT =
 check_PROGRAMS += $(UNIT)
 TESTS += $(UNIT)

@@ -25,8 +25,8 @@ MINUTES = 30
 EXTRA_DIST += tests/linearizability/rounds tests/linearizability/README.md
 .PHONY: fleet-check
 fleet-check: all $(LINEARIZABILITY_HELPERS)
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' MOUNT_TEST_SECONDS=86400 \
-	  SEED='$(or $(SEED),1)' READS='$(READS)' FAULTS='' $(SHELL) $(srcdir)/tests/linearizability/rounds "$$(($(MINUTES) * 60))" \
+	@MOUNT_TEST_SECONDS=86400 \
+	  SEED='$(or $(SEED),1)' READS='$(READS)' FAULTS='' $(isolated) --network $(SHELL) $(srcdir)/tests/linearizability/rounds "$$(($(MINUTES) * 60))" \
 	  '$(abs_top_builddir)/fleet-check.state'
 
 # make db-soak: SQLite and LMDB on three hosts under faults. tests/databases/README.md has the variables.
@@ -39,7 +39,7 @@ db-soak: INTERPRETER = /usr/bin/python3
 .PHONY: db-soak
 db-soak: MINUTES = 15
 db-soak: $(if $(CONCORDFS),,all)
-	@$(INTERPRETER) -B $(srcdir)/tests/databases/db_soak.py --state db-soak.state \
+	@$(isolated) --network $(INTERPRETER) -B $(srcdir)/tests/databases/db_soak.py --state db-soak.state \
 	  --program '$(or $(CONCORDFS),$(abs_top_builddir)/concordfs)' --minutes '$(MINUTES)' \
 	  $(if $(SEED),--seed '$(SEED)') $(if $(PAUSE_MS),--pause-ms '$(PAUSE_MS)') \
 	  $(if $(CONNECTIONS),--connections '$(CONNECTIONS)') \

@@ -70,27 +70,27 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 EXTRA_DIST += tests/mount/change_costs.py
 .PHONY: change-costs
 change-costs: concordfs
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' FULL=1 $(SHELL) $(srcdir)/tests/mount/75-change-costs.sh
+	@FULL=1 $(isolated) --network $(SHELL) $(srcdir)/tests/mount/75-change-costs.sh
 
 # make mount-check: these alone. make mount-full: in their long forms, but for those that have passed with
 # this program before; a fresh start is after "rm -r mount-full". MOUNT_FULL=tests/mount/10-cp.sh runs one.
 # kill-soak, power-soak and fleet-kills go on where they were stopped; a fresh start is after
 # "rm kill-soak.count".
 ROUNDS = 300
-soak_environment = SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' MOUNT_TEST_SECONDS=86400
-soak = $(soak_environment) $(SHELL) $(srcdir)/tests/mount/crash-loop
+unhurried = MOUNT_TEST_SECONDS=86400 $(isolated) --network
+soak = $(unhurried) $(SHELL) $(srcdir)/tests/mount/crash-loop
 MOUNT_TESTS = $(sort $(filter tests/mount/%,$(SCRIPT_TESTS)))
 .PHONY: mount-check mount-full kill-soak power-soak fleet-kills
 mount-check: all
 	$(MAKE) check TESTS='$(MOUNT_TESTS)'
 MOUNT_FULL = $(MOUNT_TESTS)
 mount-full: all $(MOUNT_HELPERS) $(LINEARIZABILITY_HELPERS) tests/lossy/lossy-restore $(check_DATA)
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' SHELL='$(SHELL)' \
-	  $(SHELL) $(srcdir)/tests/mount/full mount-full $(addprefix $(srcdir)/,$(MOUNT_FULL))
+	@SHELL='$(SHELL)' \
+	  $(isolated) --network $(SHELL) $(srcdir)/tests/mount/full mount-full $(addprefix $(srcdir)/,$(MOUNT_FULL))
 kill-soak: all $(check_PROGRAMS)
 	$(soak) kill $(ROUNDS) '$(abs_top_builddir)/kill-soak.count'
 fleet-kills: all $(MOUNT_HELPERS)
-	$(soak_environment) $(SHELL) $(srcdir)/tests/mount/fleet-kills $(ROUNDS) \
+	$(unhurried) $(SHELL) $(srcdir)/tests/mount/fleet-kills $(ROUNDS) \
 	  '$(abs_top_builddir)/fleet-kills.count'
 power-soak: all $(check_PROGRAMS) $(check_DATA)
 	$(soak) power $(ROUNDS) '$(abs_top_builddir)/power-soak.count'
@@ -99,7 +99,7 @@ power-soak: all $(check_PROGRAMS) $(check_DATA)
 # built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
 RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d 07ce177c 13e14e7b 9fc1aeb6 74dea5a2 bc36dc3f 308b9fe1 64a29e46 7e4bf599
 OLD_CONCORDFS = $(RELEASES:%=released-%/concordfs)
-upgrade_test = $(soak_environment) CI=true $(srcdir)/tests/isolate --network
+upgrade_test = CI=true $(unhurried)
 EXTRA_DIST += tests/released/build
 .PHONY: upgrade-check upgrade-check-certificates
 $(RELEASES:%=released-%/concordfs):

@@ -135,6 +135,7 @@ SHORT_TESTS = \
 	tests/mount/01-mount.sh \
 	tests/mount/02-setup.sh \
 	tests/mount/03-three-uses.sh \
+	tests/mount/04-isolate.sh \
 	tests/mount/11-rsync.sh \
 	tests/mount/12-tar.sh \
 	tests/mount/13-git.sh \

@@ -49,7 +49,7 @@ EXTRA_DIST += tests/lossy/sync_faults.py
 
 .PHONY: sync-faults
 sync-faults: all tests/lossy/install-subject tests/lossy/lossy-restore tests/lossy/liblossy.so
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' FULL=1 $(srcdir)/tests/script/sync-faults
+	@FULL=1 $(isolated) --network $(srcdir)/tests/script/sync-faults
 
 # a renderer's input
 UNIT += tests/unit/fs/sync/test_source_folder
@@ -61,7 +61,7 @@ tests_unit_fs_sync_test_source_folder_LDFLAGS = $(AM_LDFLAGS) \
 EXTRA_DIST += tests/bench/bench_sync.sh tests/bench/bench_sync.py
 .PHONY: bench-sync
 bench-sync: concordfs
-	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_sync.sh
+	@$(isolated) --network bash $(srcdir)/tests/bench/bench_sync.sh
 
 # Tests of --on-change and of mounts of a plain etcd.
 

@@ -137,6 +137,7 @@ fails_with "Read-only" touch "$web/new"
 say "owner= in fstab works, or causes a warning if mount(8) drops it"
 mkdir "$work/etc"
 : >"$work/etc/fstab"
+mknod "$work/etc/concordfs" c 0 0 # hides the host's units, which the overlay would show again
 mount -t overlay -o "lowerdir=$work/etc:/etc" overlay /etc
 mount --bind "$LIBMOUNT_FSTAB" /etc/fstab
 warnings() { grep -c 'warning: owner= in /etc/fstab has no effect.*chown=' "$@" || :; }
