@@ -27,7 +27,7 @@ list-targets: ; @echo $(TESTS:=.built)
 list-quick-tests list-unit-tests: ; @echo unit
 list-busy-tests: ; @echo busy
 list-other-tests: ; @echo other
-list-mapping-tests: ; @echo busy
+list-mapping-tests: ; @test -n "$$NONE" || echo busy
 END
 touch busy unit
 echo false >other
@@ -66,6 +66,11 @@ check_ends 0 "1 passed, 0 failed" build --older
 check_ends 0 "1 passed, 0 failed" build --older other
 is "the wrapped tests" "$(xargs <build/wrapped)" "busy other"
 ends 2 contrib/check --older --quick
+
+say "it fails if a list has no test"
+export NONE=yes
+check_ends 1 "0 passed, 1 failed" build --older
+unset NONE
 
 say "it shows the end of each daemon's log"
 # shellcheck disable=SC2016

@@ -12,6 +12,7 @@
 #
 #   is WHAT GOT WANTED            the two strings are equal
 #   holds WHAT TEXT PART          TEXT contains PART
+#   succeeds WHAT COMMAND..       it succeeds; its output is shown
 #   silent WHAT COMMAND..         it succeeds and prints nothing
 #   ends STATUS COMMAND..         it exits with STATUS; its output is in $work/out and $work/err
 #   fails_with PATTERN COMMAND..  it fails, and "grep -i PATTERN" matches its output, $work/failure
@@ -32,7 +33,7 @@
 #   wrong TEXT                    prints a failure, adds one to $failures and calls on_failure
 #   die TEXT                      the same, and exits with 1
 #   finish                        calls on_finish, prints the counts, and exits: with 1 if anything
-#                                 was wrong
+#                                 was wrong, or nothing was checked
 #   on_failure, on_finish         do nothing, unless a fixture or a test redefines them
 #
 # Requirements. With CI=true, a missing requirement is a failure.
@@ -85,6 +86,7 @@ die() {
 }
 finish() {
     on_finish
+    [ $((checks + failures)) -gt 0 ] || wrong "the test has checked nothing"
     echo "$checks checks, $failures failed"
     lib_exit_status=$((failures > 0))
     exit "$lib_exit_status"
@@ -259,6 +261,10 @@ lib_run() { # IGNORED COMMAND..
     shift
     [ $# -gt 0 ] || die "an assertion has no command"
     "$@"
+}
+succeeds() {
+    checks=$((checks + 1))
+    lib_run "$@" || wrong "$1: exit status $?"
 }
 silent() {
     checks=$((checks + 1))

@@ -29,6 +29,7 @@ check_assertions() {
     expect 1 'wrong: usage: is *: a 1 1 1' 'is a 1 1 1'
     expect 1 'wrong: a: "xy" has no "?"*1 failed' 'holds a xy "?"'
     expect 1 'wrong: usage: holds *: a x' 'holds a x'
+    expect 1 'text?wrong: b: exit status 3?2 checks, 1 failed' 'set -e; succeeds a echo text; succeeds b sh -c "exit 3"'
     expect 1 'wrong: status 1: a false?wrong: b: text?2 checks, 2 failed' \
         'make_work lib; silent a false; silent b sh -c "echo text >&2"'
     expect 1 'wrong: the status of: true: got "0", wanted "1"*1 failed' 'make_work lib; ends 1 true'
@@ -54,20 +55,22 @@ check_waiting() {
 }
 
 check_reporting() {
-    expect 0 '--- a b?figure: c?0 checks, 0 failed' 'say a b; figure c'
+    expect 0 '--- a b?figure: c?1 checks, 0 failed' 'say a b; figure c; is d 1 1'
+    expect 1 'wrong: the test has checked nothing?0 checks, 1 failed' ''
+    expect 1 'wrong: the test has checked nothing?0 checks, 1 failed' 'echo 1 | while read -r n; do is a $n 1; done'
     expect 1 'wrong: a' 'die a'
     expect 1 'wrong: a: *?wrong: b: *2 failed' 'set -e; is a 1 2; holds b 1 2'
     expect 1 'wrong: a?hook?*1 failed' 'on_failure() { echo hook; }; on_finish() { wrong a; }'
     expect 77 'skipped: there is no no-such' 'need_command sh no-such'
     expect 1 'wrong: *CI requires it: a' 'CI=true; skip a'
-    expect 0 '--- without no-such*0 failed' 'optional sh && ! optional no-such || exit 9'
+    expect 0 '--- without no-such*0 failed' 'succeeds a optional sh; ! optional no-such || exit 9'
     expect 1 'wrong: there is no no-such*1 failed' 'CI=true; optional no-such'
     expect 1 'wrong: there is no /missing' 'program=/missing; need_program'
 }
 
 check_resources() {
-    expect 0 '*0 failed' 'old=$(make_work lib; echo "$work"); [ ! -e "${old:?}" ] || wrong "$old"'
-    expect 0 '*0 failed' 'pick_port; first=$port; pick_port; [ $port != $first ] || wrong same'
+    expect 0 '*0 failed' 'old=$(make_work lib; echo "$work"); succeeds removed test ! -e "${old:?}"'
+    expect 0 '*0 failed' 'pick_port; first=$port; pick_port; succeeds another test $port != $first'
     command -v python3 >/dev/null || return 0
     expect 0 '*0 failed' 'pick_port; taken=$port; lib_last_port=$((port - 1))
         python3 -c "import socket, time
@@ -77,12 +80,12 @@ server = socket.create_server((\"127.0.0.1\", $taken)); time.sleep(120)" &
 }
 
 check_logs() {
-    start='make_work lib; trap "end_work \$?" EXIT; cd "$work"; mkdir -p a/.b; echo one >a/.b/log; echo two >c.log'
+    start='make_work lib; trap "end_work \$?" EXIT; cd "$work"; mkdir -p a/.b; echo one >a/.b/log; echo two >c.log; is a 1 1'
     logs='--- the daemon said:?==> a/.b/log <==?one?==> c.log <==?two'
-    expect 0 '0 checks, 0 failed' "set -e; $start; mkfifo log; echo Sanitizer >a/file; ln -s file a/log"
+    expect 0 '1 checks, 0 failed' "set -e; $start; mkfifo log; echo Sanitizer >a/file; ln -s file a/log"
     expect 77 'skipped: a' "$start; skip a"
     expect 3 "$logs" "set -e; $start; exit 3"
-    expect 0 '0 checks, 0 failed' "$start; trap end_work EXIT"
+    expect 0 '1 checks, 0 failed' "$start; trap end_work EXIT"
     expect 3 "$logs" "$start; trap end_work EXIT; exit 3"
     # The texts of a failed CHECK and of a crash come from their sources, so that they cannot drift apart.
     check=$(grep -o '%s:%d: [^"]*' "$(dirname "$0")/../proto/base/check.c")

@@ -6,6 +6,6 @@ differ() { "$SRCDIR/tests/differ/run" --concordfs "$program" --output "$work/dif
 
 count=10
 [ -z "$FULL" ] || count=1000
-differ "$SRCDIR"/tests/differ/programs/*.txt || wrong "the programs in tests/differ/programs"
-differ --seed 1 --programs "$count" --shrink 1 || wrong "the generated programs"
+succeeds "the programs in tests/differ/programs" differ "$SRCDIR"/tests/differ/programs/*.txt
+succeeds "the generated programs" differ --seed 1 --programs "$count" --shrink 1
 finish

@@ -6,9 +6,9 @@ folders() { "$SRCDIR/tests/folders/run" --concordfs "$program" --output "$work/f
 
 count=30
 [ -z "$FULL" ] || count=1000
-folders "$SRCDIR"/tests/folders/programs/*.txt || wrong "the programs in tests/folders/programs"
-folders --seed 1 --programs "$count" --shrink 1 || wrong "the generated programs"
+succeeds "the programs in tests/folders/programs" folders "$SRCDIR"/tests/folders/programs/*.txt
+succeeds "the generated programs" folders --seed 1 --programs "$count" --shrink 1
 
 mkdir "$work/races"
-PYTHONPATH=$SRCDIR/tests python3 -B -m folders.races "$program" "$work/races" || wrong "the renames during a barrier"
+succeeds "the renames during a barrier" env PYTHONPATH="$SRCDIR/tests" python3 -B -m folders.races "$program" "$work/races"
 finish

@@ -3,10 +3,9 @@
 . "$(dirname "$0")/../mount/lib.sh"
 need_command openssl python3
 
-PYTHONPATH=$SRCDIR/tests python3 -B -m unittest soak.test_judge || wrong "the judge"
+succeeds "the judge" env PYTHONPATH="$SRCDIR/tests" python3 -B -m unittest soak.test_judge
 minutes=0.75
 [ -z "$FULL" ] || minutes=7
-TMPDIR=$work "$SRCDIR/tests/soak/run" --concordfs "$program" --samples "$work/samples" --seed 1 \
-    --clock "$BUILDDIR/tests/soak/libshifted_clock.so" --minutes "$minutes" --hurry ||
-    wrong "the run"
+succeeds "the run" env TMPDIR="$work" "$SRCDIR/tests/soak/run" --concordfs "$program" --samples "$work/samples" --seed 1 \
+    --clock "$BUILDDIR/tests/soak/libshifted_clock.so" --minutes "$minutes" --hurry
 finish

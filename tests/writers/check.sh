@@ -22,8 +22,8 @@ for rights in $modes; do
     else
         set -- --layouts one
     fi
-    "$SRCDIR/tests/writers/run" "$@" --concordfs "$program" --output "$work/writers" --timeout 60 \
-        --rights "$rights" --seed "$seed" --programs "$count" || wrong "the programs, $rights"
+    succeeds "the programs, $rights" "$SRCDIR/tests/writers/run" "$@" --concordfs "$program" --output "$work/writers" --timeout 60 \
+        --rights "$rights" --seed "$seed" --programs "$count"
     seed=$((seed + count))
 done
 finish
