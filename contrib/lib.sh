@@ -25,7 +25,7 @@ build_packages="autoconf automake make gcc libc6-dev pkg-config libfuse3-dev fus
 test_packages="clang rsync git vim-tiny attr strace e2fsprogs python3 procps iproute2 dnsmasq-base
  bind9-dnsutils xz-utils busybox etcd-client acl sqlite3 lmdb-utils btrfs-progs xfsprogs dpkg-dev
  curl openssl patch nginx chromium zsh fish g++ libsnappy-dev libzstd-dev faketime haproxy jq restic inotify-tools
- rust-coreutils"
+ rust-coreutils exfatprogs exfat-fuse"
 quick_test_packages="openssl procps iproute2"
 lint_packages="clang-format clang-tidy shellcheck mypy pyflakes3"
 script_lint_packages="node-typescript eslint"
