@@ -56,11 +56,8 @@ static char *path_in_scratch(const struct backup_file *file)
     return mem_xformat("%s/backup", file->scratch.path);
 }
 
-enum err_code backup_file_create(struct backup_file *file, struct err *err)
+static enum err_code create_unnamed(struct backup_file *file, struct err *err)
 {
-    if (!file->folder)
-        return ERR_OK;
-    scratch_sweep(file->folder);
     if (proc_self_exists()) {
         if (open_as(file, file->folder, O_TMPFILE | O_RDWR)) {
             file->source = mem_xformat("/proc/self/fd/%d", file->fd);
@@ -75,6 +72,29 @@ enum err_code backup_file_create(struct backup_file *file, struct err *err)
         return code;
     file->source = path_in_scratch(file);
     return open_as(file, file->source, O_RDWR | O_CREAT | O_EXCL) ? ERR_OK : fail(file, errno, err);
+}
+
+/* A filesystem such as exFAT ignores the mode of a new file without an error. */
+static enum err_code check_private(const struct backup_file *file, struct err *err)
+{
+    struct stat status;
+    if (fstat(file->fd, &status) != 0)
+        return fail(file, errno, err);
+    if (!(status.st_mode & (S_IRWXG | S_IRWXO)))
+        return ERR_OK;
+    return err_set(err, ERR_IO,
+                   "the filesystem would give the backup mode %04o, which opens it to other users; "
+                   "mount it with umask=077 (SMB: file_mode=0600), or save elsewhere: \"%s\"",
+                   (unsigned)(status.st_mode & 0777), file->name);
+}
+
+enum err_code backup_file_create(struct backup_file *file, struct err *err)
+{
+    if (!file->folder)
+        return ERR_OK;
+    scratch_sweep(file->folder);
+    enum err_code code = create_unnamed(file, err);
+    return code ? code : check_private(file, err);
 }
 
 /* The rule of the kernel's fs.protected_symlinks: in a folder such as /tmp, another user must not

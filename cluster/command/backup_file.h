@@ -31,7 +31,7 @@ struct backup_file {
 enum err_code backup_file_open(struct backup_file *ret, const char *path, struct err *err) MUST_USE;
 /* The same for a new file in folder. To commit it, set its target. */
 void backup_file_init_in(struct backup_file *ret, const char *folder);
-/* Creates the file if it is a new one. */
+/* Creates the file if it is a new one. Fails if the filesystem opens it to other users. */
 enum err_code backup_file_create(struct backup_file *file, struct err *err) MUST_USE;
 /* Returns true if what is written to fd would become part of the backup. */
 bool backup_file_shares(const struct backup_file *file, int fd);
