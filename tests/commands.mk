@@ -28,8 +28,7 @@ EXTRA_DIST += tests/etcd/import
 IMPORT_KEYS = 200000
 .PHONY: etcd-import
 etcd-import: all
-	@KEYS='$(IMPORT_KEYS)' \
-	  $(isolated) $(srcdir)/tests/etcd/import || test $$? = 77
+	@KEYS='$(IMPORT_KEYS)' $(isolated) $(srcdir)/tests/etcd/import || test $$? = 77
 
 # Tests of concordfs web.
 EXTRA_DIST += tests/web/browser.py tests/web/page.py

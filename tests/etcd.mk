@@ -23,8 +23,7 @@ etcd-python: all
 
 KILL_SECONDS = 30
 etcd-kills: all
-	@KILL_SECONDS='$(KILL_SECONDS)' \
-	  $(isolated) $(srcdir)/tests/etcd/leader-kills || test $$? = 77
+	@KILL_SECONDS='$(KILL_SECONDS)' $(isolated) $(srcdir)/tests/etcd/leader-kills || test $$? = 77
 
 etcd-watchers: all
 	@$(isolated) $(srcdir)/tests/etcd/many-watchers || test $$? = 77

@@ -25,9 +25,8 @@ MINUTES = 30
 EXTRA_DIST += tests/linearizability/rounds tests/linearizability/README.md
 .PHONY: fleet-check
 fleet-check: all $(LINEARIZABILITY_HELPERS)
-	@MOUNT_TEST_SECONDS=86400 \
-	  SEED='$(or $(SEED),1)' READS='$(READS)' FAULTS='' $(isolated) --network $(SHELL) $(srcdir)/tests/linearizability/rounds "$$(($(MINUTES) * 60))" \
-	  '$(abs_top_builddir)/fleet-check.state'
+	@SEED='$(or $(SEED),1)' READS='$(READS)' FAULTS='' $(unhurried) $(SHELL) $(srcdir)/tests/linearizability/rounds \
+	  "$$(($(MINUTES) * 60))" '$(abs_top_builddir)/fleet-check.state'
 
 # make db-soak: SQLite and LMDB on three hosts under faults. tests/databases/README.md has the variables.
 EXTRA_DIST += tests/databases/README.md tests/databases/db_content.py tests/databases/db_engines.py \

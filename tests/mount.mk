@@ -85,8 +85,8 @@ mount-check: all
 	$(MAKE) check TESTS='$(MOUNT_TESTS)'
 MOUNT_FULL = $(MOUNT_TESTS)
 mount-full: all $(MOUNT_HELPERS) $(LINEARIZABILITY_HELPERS) tests/lossy/lossy-restore $(check_DATA)
-	@SHELL='$(SHELL)' \
-	  $(isolated) --network $(SHELL) $(srcdir)/tests/mount/full mount-full $(addprefix $(srcdir)/,$(MOUNT_FULL))
+	@SHELL='$(SHELL)' $(isolated) --network \
+	  $(SHELL) $(srcdir)/tests/mount/full mount-full $(addprefix $(srcdir)/,$(MOUNT_FULL))
 kill-soak: all $(check_PROGRAMS)
 	$(soak) kill $(ROUNDS) '$(abs_top_builddir)/kill-soak.count'
 fleet-kills: all $(MOUNT_HELPERS)

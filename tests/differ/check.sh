@@ -2,6 +2,7 @@
 # The programs that once differed from a local disk, and a few generated ones, do not differ.
 . "$(dirname "$0")/../mount/lib.sh"
 
+# shellcheck disable=SC2317 # "succeeds" calls it
 differ() { "$SRCDIR/tests/differ/run" --concordfs "$program" --output "$work/differ" --timeout 60 "$@"; }
 
 count=10

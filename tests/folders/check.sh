@@ -2,6 +2,7 @@
 # Open folders follow renames as on a local disk: in generated programs, and while a call waits for its read barrier.
 . "$(dirname "$0")/../mount/lib.sh"
 
+# shellcheck disable=SC2317 # "succeeds" calls it
 folders() { "$SRCDIR/tests/folders/run" --concordfs "$program" --output "$work/folders" --timeout 60 "$@"; }
 
 count=30
