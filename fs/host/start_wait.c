@@ -10,7 +10,7 @@ static int64_t find_deadline(const struct host *host, const struct mirror_state 
     return source->is_connected || last_ns < silent_ns ? last_ns : silent_ns;
 }
 
-int64_t start_wait_turn(enum start_wait *wait, const struct host *host, struct engine *engine)
+static int64_t advance(enum start_wait *wait, const struct host *host, struct engine *engine)
 {
     if (*wait == START_AWAITS_VERDICT) {
         const struct gate_state gate = host_gate_state(host);
@@ -28,5 +28,19 @@ int64_t start_wait_turn(enum start_wait *wait, const struct host *host, struct e
     engine_state_get(engine, &state);
     if (state.is_settled)
         *wait = START_WAIT_IS_OVER;
+    return INT64_MAX;
+}
+
+/* While --on-change runs for the earlier files, no others can be installed. It may be waiting for
+ * this start, as the reload of a service does that is ordered after it. */
+int64_t start_wait_turn(enum start_wait *wait, const struct host *host, struct engine *engine)
+{
+    int64_t due_ns = advance(wait, host, engine);
+    int64_t hook_ns = host->started_ns + HOST_TRIAL_PATIENCE_MS * NS_PER_MS;
+    if (!hook_needs_standstill(engine_hook(engine)))
+        return due_ns;
+    if (clock_monotonic_ns(host->options.clock) < hook_ns)
+        return hook_ns < due_ns ? hook_ns : due_ns;
+    *wait = START_WAIT_IS_OVER;
     return INT64_MAX;
 }

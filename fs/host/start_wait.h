@@ -2,7 +2,8 @@
  *
  * It waits for one verdict on a state that the source has confirmed, and then for its installation.
  * It takes no later state meanwhile, so a busy source cannot keep it waiting. A host must boot
- * without a network, so it gives up at an outage, or after HOST_TRIAL_PATIENCE_MS of silence.
+ * without a network, so it gives up at an outage, or after HOST_TRIAL_PATIENCE_MS of silence. It
+ * waits no longer than that for --on-change either.
  *
  * Loop thread only.
  */
