@@ -44,7 +44,7 @@ void rewrite_report(struct image *image);
 /* Writes the line "rewrites", if there are long ones. It names those that the user may know of. */
 void rewrites_write_status(struct fs *fs, uid_t uid, const struct status_writer *to);
 /* Returns the rewrite that sync(1) saves, which a local disk would have in the file of op: the
- * newest one, long or not, unless a later save of this host has replaced what it has written. NULL:
+ * newest one, long or not, unless this host has saved the file meanwhile. NULL:
  * there is none, or the caller may not write to the file. */
 struct image *rewrite_to_sync(const struct fs_op *op);
 

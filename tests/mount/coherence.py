@@ -214,6 +214,9 @@ def synced(path: str) -> None:
         rewrite.stdout.readline()
 
     Path(path).write_bytes(b"old\n")
+    with open(path, "wb"):
+        shell('sync -d "$1"', path)
+        assert saved() == b"old\n", saved()
     with start_rewrite() as rewrite:
         write(rewrite, b"one")
         shell('sync -d "$1"', path)
@@ -229,7 +232,8 @@ def synced(path: str) -> None:
             os.fsync(editor.fileno())
             assert saved() == b"editor\n", saved()
         shell('sync -d "$1"', path)
-        assert saved() == b"two\nthree\n", saved()
+        assert saved() == b"editor\n", saved()
+    assert saved() == b"two\nthree\n", saved()
 
 
 def stopped(path: str, stop: str) -> None:
