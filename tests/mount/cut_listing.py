@@ -45,6 +45,7 @@ def rename(top: Path) -> None:
 
 def remove(top: Path) -> None:
     shutil.rmtree(top / "current")
+    (top / "other").mkdir()
 
 
 def finish(names: Iterator[str]) -> set[str]:
