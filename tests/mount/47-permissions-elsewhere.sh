@@ -61,17 +61,18 @@ for change in 'mv next denied' 'mv denied moved' 'rm denied'; do
 done
 
 # An ACL clears the set-group-ID bit if the owner is not in the group, also if the mode stays the same.
+mkdir "$there/acl"
 for name in outside member unsaved; do
-    echo x >"$there/tmp/$name"
-    chown 1000:50 "$there/tmp/$name"
-    chmod 2755 "$there/tmp/$name"
+    echo x >"$there/acl/$name"
+    chown 1000:50 "$there/acl/$name"
+    chmod 2755 "$there/acl/$name"
 done
-chgrp 1000 "$there/tmp/member" && chmod 2755 "$there/tmp/member"
-exec 7<>"$here/tmp/unsaved"
+chgrp 1000 "$there/acl/member" && chmod 2755 "$there/acl/member"
+exec 7<>"$here/acl/unsaved"
 echo y >&7
-user tmp 'setfacl -m u:7:rx outside member unsaved' 7>&-
+user acl 'setfacl -m u:7:rx outside member unsaved' 7>&-
 exec 7>&-
-is "modes after setfacl" "$(cd "$there/tmp" && stat -c %a outside member unsaved | xargs)" "755 2755 755"
+is "modes after setfacl" "$(cd "$there/acl" && stat -c %a outside member unsaved | xargs)" "755 2755 755"
 
 # Root replaces a file while the user removes it. In either order, root's file must remain, because
 # the folder is sticky.
