@@ -5,6 +5,7 @@
  * It verifies only with keep, or if the name is in use. A file is replaced or pruned only if it
  * precedes the new backup (ancestry.h).
  * Only a durable backup outside the cluster is recorded. A failure to record is only a warning.
+ * A backup that may lack acknowledged writes is kept, but the command fails.
  * No message goes to a descriptor that carries the backup.
  */
 #ifndef CLUSTER_COMMAND_BACKUP_SAVE_H

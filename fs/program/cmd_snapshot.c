@@ -43,7 +43,7 @@ static const char help[] =
     "  concordfs snapshot mount /backup/cfg /mnt/old\n"
     "  concordfs snapshot restore --data /var/lib/restored /backup/cfg\n"
     "\n"
-    "Exit status: 0 done, 1 failed, 2 usage.\n";
+    "Exit status: 0 done, 1 failed or saved without a quorum, 2 usage.\n";
 
 struct choices {
     struct flags flags;
