@@ -64,7 +64,8 @@ enum history_action {
      *     links differ. Hard links within the scope are restored. The content of names outside
      *     the scope never changes.
      *   - Missing folders above the key are created with their old attributes.
-     *   - Files get their old modification times; existing folders do not.
+     *   - From LEVEL_RESTORE_TIMES on, times are treated as with has_new_times. Below it, files get
+     *     their old modification times. Existing folders keep theirs.
      *   - Without skips_leases, a key is attached to its old lease if that lease still exists.
      *   - The paths of edits stay as they are, and do not count for unchanged_since. No folder
      *     above them is deleted. */

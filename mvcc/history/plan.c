@@ -20,6 +20,7 @@
 #include "mvcc/index/pinned.h"
 #include "mvcc/index/range.h"
 #include "proto/pieces.h"
+#include "proto/level.h"
 
 #define RECORD_SIZE_GUESS 96 /* without extended attributes */
 #define KEY_PREFIX_GUESS 56  /* of a record in a pin */
@@ -181,12 +182,19 @@ struct gatherer {
     bool has_links;
 };
 
+bool plan_has_new_times(const struct history_source *source, const struct history_change *change)
+{
+    return change->has_new_times || change->action == HISTORY_UNDO ||
+           (change->action == HISTORY_RESTORE && source->settings.level >= LEVEL_RESTORE_TIMES);
+}
+
 /* Returns false if the plan has too many steps. If the change sets new times anyway, a file that
  * differs only in its modification time needs no step. */
 static bool add_step(struct gatherer *gatherer, const struct tree_pair *pair)
 {
     struct arena *arena = gatherer->source->arena;
-    unsigned aspects = pair->aspects & ~(gatherer->change->has_new_times ? HISTORY_MTIME : 0U);
+    bool has_new_times = plan_has_new_times(gatherer->source, gatherer->change);
+    unsigned aspects = pair->aspects & ~(has_new_times ? HISTORY_MTIME : 0U);
     bool has_links = tree_side_has_links(&pair->before) || tree_side_has_links(&pair->after);
     if (pair->aspects && !aspects && !has_links)
         return true;

@@ -79,4 +79,7 @@ enum err_code plan_measure(const struct history_source *source, struct plan *pla
 /* Returns TOO_WIDE. */
 enum err_code plan_too_many_keys(const struct history_source *source) MUST_USE;
 
+/* Returns true if the files that change writes get the time of its revision. */
+bool plan_has_new_times(const struct history_source *source, const struct history_change *change);
+
 #endif

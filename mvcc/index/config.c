@@ -90,6 +90,7 @@ static uint64_t file_size_default(unsigned level)
 
 void config_set_level(struct config *config, unsigned level)
 {
+    config->current.level = level;
     config->defaults.file_size_max = file_size_default(level);
     use_defaults(config);
 }

@@ -14,6 +14,7 @@ struct store_settings {
     uint64_t verify_s;                            /* between checks of the store; 0: none */
     /* the default of quota_limit that a leader has proposed; 0: none has */
     uint64_t quota_of_disks;
+    unsigned level; /* of the cluster (proto/level.h); no setting, but readers need it too */
     char client_folders[CLIENT_FOLDERS_SIZE];
 };
 

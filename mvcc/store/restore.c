@@ -136,10 +136,11 @@ static enum err_code put_folder(struct txn *txn, const struct plan_step *step, s
 /* Writes the steps in three passes. It deletes what is not changed in place, in reverse order, so
  * the content of a folder comes before the folder. Then it puts the new states, and last passes new
  * values on to other hard links. */
-static enum err_code write_plan(struct txn *txn, const struct history_change *change,
-                                const struct plan *plan, struct err *err)
+static enum err_code write_plan(struct txn *txn, const struct history_source *source,
+                                const struct history_change *change, const struct plan *plan)
 {
-    bool has_new_times = change->has_new_times || change->action == HISTORY_UNDO;
+    struct err *err = source->err;
+    bool has_new_times = plan_has_new_times(source, change);
     enum err_code code = ERR_OK;
     txn_note(txn, &(struct note){.action = change->action,
                                  .source = plan->source.source,
@@ -212,7 +213,7 @@ static enum err_code undo_revisions(struct txn *txn, const struct history_source
         code = plan_admit(txn, change->action, &plan, source->err);
     if (!code)
         code = write_moves(txn, &plan, source->err);
-    return code ? code : write_plan(txn, change, &plan, source->err);
+    return code ? code : write_plan(txn, source, change, &plan);
 }
 
 static enum err_code replace_scope(struct txn *txn, const struct history_source *source,
@@ -234,7 +235,7 @@ static enum err_code replace_scope(struct txn *txn, const struct history_source 
     if (!code)
         code = admit_change(txn, change, &plan, err);
     if (!code)
-        code = write_plan(txn, change, &plan, err);
+        code = write_plan(txn, source, change, &plan);
     if (!code && guard.size && txn->sub)
         code = rollback_guards_put(txn, &change->scope, buf_bytes(&guard), err);
     if (!code && change->ends_guard)

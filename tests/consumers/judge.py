@@ -35,7 +35,6 @@ DATABASE_PAGE_SIZE = 512
 
 # concordfs(7) lists the same cases under "Changes that a program can miss".
 EXCEPTIONS = (
-    Excuse("old times after restore", CLUSTER_TIMES, ("restore",), TIMES),
     Excuse("old times after --preserve", CLUSTER_TIMES, ("preserve",), TIMES),
     Excuse("equal times after --preserve", CLUSTER_TIMES, ("preserve equal",), (*TIMES, Sign.STAMP)),
     Excuse("old times after a rollout", ("plain-client",), ROLLOUTS, TIMES),

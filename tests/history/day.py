@@ -24,6 +24,7 @@ from .commands import CommandDay
 from .jobs import ApiMounts, Failure, JobDay
 
 Description = dict[str, tuple[object, ...]]
+MTIME = 4  # the position of a file's modification time in its description
 
 
 @dataclass
@@ -87,6 +88,10 @@ def describe(top: str) -> Description:
         elif stat.S_ISREG(status.st_mode):
             description[name] += (hashlib.sha1(read(path)).hexdigest(),)
     return description
+
+
+def without_times(description: Description) -> Description:
+    return {name: entry[:MTIME] + entry[MTIME + 1:] for name, entry in description.items()}
 
 
 def read_texts(top: str) -> dict[str, bytes]:
@@ -195,12 +200,18 @@ class Day:
         return self.expect(what, point.texts, read_texts(self.scratch))
 
     def check_restore(self, point: Point) -> bool:
-        before = self.revision()
+        before, replaced, begin = self.revision(), describe(self.any_top()), time.time_ns()
         self.run("restore", self.any_name(point), ".")
         if self.revision() > before + 1:
             self.fail(f"restore {point.revision} made several revisions")
-        return self.expect(f"restore {point.revision} after {before}", point.description,
-                           describe(self.any_top()))
+        what, got = f"restore {point.revision} after {before}", describe(self.any_top())
+        old, new = without_times(replaced), without_times(got)
+        for name, entry in got.items():
+            # The other fields after the time only say how the file is linked.
+            has_changed = name not in old or old[name][:5] + old[name][7:] != new[name][:5] + new[name][7:]
+            if len(entry) > MTIME and has_changed and int(str(entry[MTIME])) < begin:
+                self.fail(f"{what}: {name} has an old modification time")
+        return self.expect(what, without_times(point.description), new)
 
     def check_log(self) -> int:
         """Return the number of revisions that have the right author."""

@@ -265,6 +265,30 @@ static void new_times_go_to_the_files_that_are_written(void **state)
     assert_int_equal(newest(tree), restored);
 }
 
+static void a_restore_renews_times_from_its_level_on(void **state)
+{
+    struct tree *tree = *state;
+    for (unsigned level = LEVEL_RESTORE_TIMES - 1; level <= LEVEL_RESTORE_TIMES; level++) {
+        bool renews = level == LEVEL_RESTORE_TIMES;
+        config_set_level(tree->store->config, tree->store->level = level);
+        tree_put(tree, "/d/changed", "old");
+        tree_put(tree, "/d/touched", "same");
+        kv_time old = mtime_of(tree, "/d/changed");
+        struct history_query plan = {
+            .kind = HISTORY_PLAN, .scope = scope_of("/d"), .revision = newest(tree)};
+        struct history_change restore = {
+            .action = HISTORY_RESTORE, .scope = plan.scope, .revision = plan.revision};
+        tree_put(tree, "/d/changed", "new");
+        tree_put(tree, "/d/touched", "same");
+        kv_time touched = mtime_of(tree, "/d/touched");
+        assert_int_equal(query(tree, plan).count, renews ? 1 : 2);
+        assert_ok(change(tree, restore));
+        assert_int_equal(mtime_of(tree, "/d/changed"), renews ? tree->clock : old);
+        assert_int_equal(mtime_of(tree, "/d/touched") == touched, renews);
+        assert_int_equal(query(tree, plan).count, 0);
+    }
+}
+
 /* has_new_times makes a restore a rollback, which may exceed the quota. This one is larger than the
  * reserve, which must stay for the writes that free space. */
 static void a_rollback_overdraws_the_quota(void **state)
@@ -282,6 +306,7 @@ static void a_rollback_overdraws_the_quota(void **state)
                                             .del = {.key = B("/d/"), .range_end = B("/d0")}}));
     assert_ok(put_file(tree, KV_CONFIG_PREFIX "quota", B("1048576")));
     uint64_t before = usage(tree).used;
+    config_set_level(tree->store->config, LEVEL_RESTORE_TIMES); /* new times alone do not */
     assert_err(change(tree, undo), NO_SPACE);
     undo.has_new_times = true;
     assert_ok(change(tree, undo));
@@ -299,6 +324,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(only_what_differs_is_written),
         TEST(new_times_go_to_the_files_that_are_written),
+        TEST(a_restore_renews_times_from_its_level_on),
         TEST(a_rollback_overdraws_the_quota),
         TEST(a_file_that_comes_back_is_not_the_one_that_moved),
         TEST(missing_folders_above_get_their_old_mode),
