@@ -28,5 +28,10 @@ struct health_verdict {
  * The caller releases ret->fields. It fails only if the child cannot be started. */
 enum err_code health_check(const struct remote_options *where, const struct health_demands *demands,
                            struct health_verdict *ret, struct err *err) MUST_USE;
+/* The same, but it checks all endpoints of a list at once, not only the first that responds. The
+ * reason names each unhealthy one, or else all; the fields are those of the first that it names. */
+enum err_code health_check_each(const struct remote_options *where,
+                                const struct health_demands *demands, struct health_verdict *ret,
+                                struct err *err) MUST_USE;
 
 #endif
