@@ -42,7 +42,7 @@ static int take_prefix(const struct option_use *use)
 
 static const struct option_row options[] = {
     {"endpoints", 0, "LIST", "the servers, HOST:PORT,...; default: 127.0.0.1:2379",
-     OPTION_TEXT(struct load_options, endpoints), .to_combine = OPTION_COMBINE_ENDPOINTS},
+     OPTION_TEXT(struct load_options, endpoints), .is_address_list = true},
     {"cacert", 0, "FILE", "use TLS, and verify the servers with this authority",
      OPTION_TEXT(struct load_options, server.authority)},
     {"cert", 0, "FILE", "the certificate of the clients",

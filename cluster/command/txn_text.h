@@ -17,7 +17,8 @@
  * is malformed; the message quotes it. */
 enum err_code txn_text_compare(const char *line, struct buf *request, struct err *err) MUST_USE;
 /* field: TXN_SUCCESS or TXN_FAILURE. Settings are converted to decimal numbers. Errors:
- * INVALID as above; DENIED the line is valid, but puts a setting that cannot be read. */
+ * INVALID as above; DENIED the line is valid, but puts a setting that cannot be read, or may not
+ * mean what was intended. */
 enum err_code txn_text_operation(const char *line, uint32_t field, struct buf *request,
                                  struct err *err) MUST_USE;
 

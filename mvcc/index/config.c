@@ -198,7 +198,7 @@ static bool is_time(const struct setting *setting)
 static const char *accepted_forms(const struct setting *setting)
 {
     if (setting->info.type == SETTING_SECONDS)
-        return "a time, for example 30d, 12h, 90m, or a number of seconds";
+        return "a time, for example 30d, 12h or 90min";
     if (is_time(setting))
         return "a time, for example 500ms, 1.5s, or a number of milliseconds";
     if (setting->info.type == SETTING_COUNT)

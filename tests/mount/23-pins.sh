@@ -44,16 +44,10 @@ start_mount -o allow_other
 assert_pin "in a restored backup"
 is "the listed pin" "$(cd "$mnt/d/.snapshot" && echo k*)" kept
 
-# Spellings of other commands ask on a terminal, and warn in scripts.
-# shellcheck disable=SC2317  # fails_with calls it
-declined() { echo n | script -qec "'$program' pin $*" /dev/null; }
-fails_with 'nothing was changed' declined kept -d "$mnt/d"
-fails_with 'nothing was changed' declined list "$mnt/d"
+# Spellings of other commands are refused.
+fails_with 'write --delete or --data' "$program" pin kept -d "$mnt/d"
+fails_with 'is not an action' "$program" pin list "$mnt/d"
 is "the pins after both" "$("$program" pin --list "$mnt/d" | cut -f 1)" kept
-for option in "" -d; do
-    ends 0 "$program" pin list $option "$mnt/d" </dev/null
-    holds "pin list $option in a script" "$(cat "$work/err")" warning
-done
 
 # Not even for the owner of the folder.
 is "the listing of another user" "$(cd "$mnt/d/.snapshot" && plain sh -c 'echo k*')" 'k*'

@@ -18,7 +18,7 @@ is "a name that was missing a moment ago" "$(cat "$mnt/new")" 1
 concordfs del /new >"$work/out"
 [ ! -e "$mnt/new" ] || wrong "a deleted key is still a file"
 
-# A path in the mount is still taken as a key, but the warning names the key of that file.
+# A path in the mount is not a key, and the message names the key of that file.
 suggests() { # KEY STATUS COMMAND..
     meant=$1 wanted=$2
     shift 2
@@ -29,6 +29,9 @@ suggests /file 3 get "$mnt/file"
 suggests /app/ 3 get --prefix "$mnt/app/"
 suggests / 3 ls "$mnt"
 suggests /file 3 del "$mnt/file"
+suggests /app/f 1 put "$mnt/app/f" 1
+ends 3 concordfs get "$mnt/app/f"
+mkdir -p "$mnt$mnt"
 suggests /app/f 0 put "$mnt/app/f" 1
 is "the output of put, and its key" "$(cat "$work/out") $(cat "$mnt$mnt/app/f")" "OK 1"
 mkdir "$work/site" && echo 1 >"$work/site/f"
@@ -88,8 +91,8 @@ ends 1 concordfs get --rev "$good" /kept
 is "the newest version after a compaction" "$(cat "$mnt/kept")" changed
 
 # Everything is deleted but the system range: directories stay, and settings.
-concordfs put .concordfs/config/max_file_size 1000 >"$work/out"
-concordfs del --prefix '' >"$work/out"
+concordfs put .concordfs/config/max_file_size 1000B >"$work/out"
+concordfs del --from-key '' >"$work/out"
 is "keys after deleting all" "$(concordfs get --prefix '' --count-only)" 0
 is "a setting" "$(concordfs get --print-value-only .concordfs/config/max_file_size)" 1000
 [ -d "$mnt/tree/empty" ] || wrong "an empty directory went with the keys"

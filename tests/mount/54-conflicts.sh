@@ -54,11 +54,11 @@ ends 0 conflicts drop damaged
 kept=$(name_of kept)
 # Without a running member, a conflict can only be restored to a local file.
 ends 1 conflicts restore "$kept"
-# A second name is a PATH, although "drop" takes several names.
+# A second name would be a PATH, although "drop" takes several names.
 mkdir "$work/home"
-ends 0 env -C "$work/home" "$program" conflicts --data "$data" restore "$kept" "$(name_of gone)"
-holds "the warning of two names" "$(cat "$work/err")" "both conflicts are kept"
-is "the file of the second name" "$(cat "$work/home/$(name_of gone)")" XX23456789
+ends 1 env -C "$work/home" "$program" conflicts --data "$data" restore "$kept" "$(name_of gone)"
+holds "the refusal of two names" "$(cat "$work/err")" "restore one at a time"
+is "files after two names" "$(ls -A "$work/home")" ""
 is "conflicts after two names" "$(conflicts list | wc -l | tr -d ' ')" 4
 silent "a conflict that is restored to a PATH" conflicts restore "$kept" "$work/restored"
 is "a conflict that is restored as a file" "$(cat "$work/restored")" XX23456789

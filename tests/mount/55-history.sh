@@ -23,7 +23,7 @@ ends 1 "$program" publish --dry-run "$work/build" "$mnt/app"
 ends 1 "$program" publish --force "$work/build" "$mnt/app"
 truncate -s 5000000 "$work/build/dump"
 for limit in max_file_size rename_keys rename_bytes; do
-    concordfs put ".concordfs/config/$limit" 1 >"$work/out"
+    concordfs put ".concordfs/config/$limit" "1$([ $limit = rename_keys ] || echo B)" >"$work/out"
     "$program" publish "$work/build" "$mnt/app" 2>&1 | grep -q "$limit" || wrong "$limit was not checked"
     concordfs del ".concordfs/config/$limit" >"$work/out"
 done
@@ -94,7 +94,7 @@ concordfs put .concordfs/config/history "12 h" >"$work/out"
 is "12 hours" "$(concordfs get --print-value-only .concordfs/config/history)" 43200
 if concordfs put .concordfs/config/history soon >"$work/out" 2>&1; then wrong "\"soon\" was accepted"; fi
 grep -q 'for example 30d' "$work/out" || wrong "the refusal: $(cat "$work/out")"
-concordfs put .concordfs/config/history 90 2>&1 | grep -q 'warning: .* 90 seconds' || wrong "no warning for 90"
+fails_with 'needs a unit' concordfs put .concordfs/config/history 90
 is "a short time with a unit" "$(concordfs put .concordfs/config/history 90s 2>&1)" OK
 stop_mount
 finish

@@ -77,7 +77,7 @@ is "a put with the right to it" "$(ctl --user u:pw put /app/a 1)" OK
 is "a range with the right to it" "$(ctl --user u:pw get /app/ --prefix | xargs)" "/app/a 1"
 fails_with "permission denied" ctl --user u:pw get / --prefix
 fails_with "permission denied" ctl --user u:pw get .concordfs/ --prefix
-ends 0 ctl --user root:pw put .concordfs/config/history 86400
+ends 0 ctl --user root:pw put .concordfs/config/history 1d
 is "a setting, read by root" "$(ctl --user root:pw get --print-value-only .concordfs/config/history)" 86400
 fails_with "authentication failed, invalid user ID or password" ctl --user u:wrong get /app/a
 fails_with "authentication failed, invalid user ID or password" ctl --user nobody:pw get /app/a

@@ -49,18 +49,16 @@ ends 0 "$program" health --timeout 1m --endpoints 192.0.2.1:2379
 ends 0 "$program" umount "$mnt"
 
 say "a source that names a folder does not select it"
-warnings_of() { # SOURCE OPTION
-    echo "$1 $mnt concordfs data=$data,$2 0 0" >"$work/fstab"
-    ends 0 from_fstab "$mnt"
-    warnings=$(grep 'warning: the source' "$work/err" || true)
-    ends 0 "$program" umount "$mnt"
+source_ends() { # STATUS SOURCE OPTION
+    echo "$2 $mnt concordfs data=$data,$3 0 0" >"$work/fstab"
+    ends "$1" from_fstab "$mnt"
+    [ "$1" != 0 ] || ends 0 "$program" umount "$mnt"
 }
 for source in concordfs:/app/ concordfs:app; do
-    warnings_of $source nofail
-    holds "the warning of $source" "$warnings" "add the option prefix=/app/ "
+    source_ends 1 $source nofail
+    holds "the refusal of $source" "$(cat "$work/err")" "add the option prefix=/app/ "
 done
-warnings_of concordfs:/app/ prefix=/app/
-is "warnings with the option" "$warnings" ""
-warnings_of concordfs:/ nofail
-is "warnings of the usual source" "$warnings" ""
+source_ends 0 concordfs:/app/ prefix=/app/
+source_ends 0 concordfs:app prefix=/
+source_ends 0 concordfs:/ nofail
 finish

@@ -181,8 +181,8 @@ is "the copy stays after a compaction" "$(cat "$web/small")" newest
 
 # Not even adoption changes the prefix of a mount.
 ends 0 "$program" umount "$web"
-ends 0 "$program" host invite other --prefix "$mnt/other/" --data "$mnt"
-holds "the warning of a path as a prefix" "$(cat "$work/err")" 'did you mean "/other/"?'
+ends 1 "$program" host invite other --prefix "$mnt/other/" --data "$mnt"
+holds "the refusal of a path as a prefix" "$(cat "$work/err")" 'did you mean "/other/"?'
 ends 0 "$program" host invite other --prefix /other/ --data "$mnt"
 grep -q 'no file is below "/other/"' "$work/err" || wrong "no warning of an empty prefix"
 cp "$work/out" "$work/other.inv"

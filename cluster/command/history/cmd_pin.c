@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <sys/stat.h>
 
-#include "cluster/command/ambiguity.h"
 #include "cluster/command/history/history_json.h"
 #include "cluster/command/table.h"
 #include "cluster/command/terminal.h"
@@ -208,8 +207,9 @@ static int delete_pin(struct pin_command *command)
     if (code == ERR_OK && rollout_pin_revision(pin.name))
         code = check_unused(invocation, &err);
     if (code == ERR_OK && may_mean_data(command))
-        code = ambiguity_confirm("pin", &err, "-d deletes the pin \"%s\"; write --delete or --data",
-                                 invocation->words[0]);
+        code =
+            err_set(&err, ERR_INVALID, "-d would delete the pin \"%s\"; write --delete or --data",
+                    invocation->words[0]);
     struct history_change change = {.action = HISTORY_UNPIN, .scope = pin.scope, .name = pin.name};
     if (code == ERR_OK)
         code = invocation_change(invocation, &change, &response, &err);
@@ -259,6 +259,11 @@ static int create_pin(struct invocation *invocation)
                          name);
     if (rollout_pin_revision(bytes_of_text(name)))
         return cmd_usage("pin", "names such as \"%s\" are reserved for the pins of rollouts", name);
+    if (reads_as_action(name))
+        return cmd_usage("pin",
+                         "\"%s\" is not an action, and cannot name a new pin; write --list, "
+                         "--delete NAME, or another name",
+                         name);
     int status = open_when_and_path(invocation, &when_text);
     if (status == CMD_OK && when_text)
         status = invocation_resolve(invocation, when_text, REVISION_TO_READ, &when);
@@ -269,13 +274,7 @@ static int create_pin(struct invocation *invocation)
                                     .scope = invocation->location.scope,
                                     .revision = when.revision,
                                     .name = bytes_of_text(name)};
-    enum err_code code = ERR_OK;
-    if (reads_as_action(name))
-        code = ambiguity_confirm(
-            "pin", &err,
-            "this creates a pin named \"%s\"; the other actions are --list and --delete", name);
-    if (code == ERR_OK)
-        code = invocation_change(invocation, &change, &response, &err);
+    enum err_code code = invocation_change(invocation, &change, &response, &err);
     if (code == ERR_NOT_FOUND)
         err_set(&err, code, "\"%s\" is not a folder%s", invocation_path(invocation),
                 when_text ? " at that revision" : "");

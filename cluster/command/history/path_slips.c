@@ -1,23 +1,19 @@
 #include "cluster/command/history/path_slips.h"
 
-#include "cluster/command/ambiguity.h"
+#include "cluster/command/history/reader.h"
 #include "cluster/command/mount_path.h"
 
-int path_slips_confirm(const struct invocation *invocation, char *const *paths, int count)
+int path_slips_check(const struct invocation *invocation, char *const *paths, int count)
 {
     bool are_keys = invocation->data || invocation->join;
-    struct err err = {0};
-    enum err_code code = ERR_OK;
-    for (int i = 0; i < count && !code; i++) {
+    for (int i = 0; i < count; i++) {
         if (are_keys && !paths[i][0])
-            code = ambiguity_confirm(invocation->command, &err,
-                                     "an empty PATH means all keys; for all files, write \"/\"");
-        else if (!are_keys && strstr(paths[i], "//"))
-            code = ambiguity_confirm(invocation->command, &err,
-                                     "a name may be missing in \"%s\"; if not, write one slash",
-                                     paths[i]);
+            return cmd_usage(invocation->command, "PATH is empty; for all files, write \"/\"");
+        if (!are_keys && strstr(paths[i], "//"))
+            return cmd_usage(invocation->command,
+                             "a name may be missing in \"%s\"; if not, write one slash", paths[i]);
     }
-    return code ? cmd_fail(invocation->command, code, &err) : CMD_OK;
+    return CMD_OK;
 }
 
 /* Returns key up to the end of its last component that is empty, "." or "..", or else nothing. */
@@ -36,31 +32,21 @@ static struct bytes find_odd_folder(struct bytes key)
     return folder;
 }
 
-/* A publishing credential may list a scope, but not use reader_exists. */
-static enum err_code has_entries(struct client *client, struct history_scope scope, bool *ret,
-                                 struct err *err)
-{
-    struct history_result result;
-    struct history_query query = {.kind = HISTORY_DIFF, .scope = scope, .limit = 1};
-    enum err_code code = client_query_history(client, &query, &result, err);
-    if (!code)
-        *ret = result.count || result.more;
-    return code;
-}
-
 int path_slips_check_key(struct invocation *invocation)
 {
     const struct location *location = &invocation->location;
     struct history_scope odd = {HISTORY_TREE, find_odd_folder(location->scope.key)};
     struct err err = {0};
     bool exists = false;
-    if (!location->path)
-        mount_path_warn(&invocation->client, invocation->command, buf_bytes(&location->key));
-    if (location->path || !odd.key.size)
+    if (location->path)
         return CMD_OK;
-    enum err_code code = has_entries(&invocation->client, odd, &exists, &err);
+    enum err_code code =
+        mount_path_check(&invocation->client, invocation->command, buf_bytes(&location->key), &err);
+    if (code || !odd.key.size)
+        return code ? cmd_fail_reading(invocation->command, code, &err) : CMD_OK;
+    code = reader_has_entries(&invocation->client, odd, &exists, &err);
     if (code == ERR_DENIED) /* the folder is above the prefix of the credential */
-        code = has_entries(&invocation->client, location->scope, &exists, &err);
+        code = reader_has_entries(&invocation->client, location->scope, &exists, &err);
     if (code)
         return cmd_fail_reading(invocation->command, code, &err);
     invocation_warn(invocation, buf_bytes(&location->key),

@@ -8,13 +8,13 @@
 
 #include "cluster/command/history/invocation.h"
 
-/* Asks or warns (ambiguity.h) if one of paths may name more than was meant: an empty key is every
- * key, and a path with "//" lacks a name. */
-int path_slips_confirm(const struct invocation *invocation, char *const *paths, int count);
+/* Refuses paths of which one may name more than was meant: an empty key is every key, and a path
+ * with "//" lacks a name. */
+int path_slips_check(const struct invocation *invocation, char *const *paths, int count);
 /* Checks the open key, which the command may create. In a key, "//", "." and ".." are folders of
  * their own, where no program on a host looks. It refuses a new one, and warns of an existing one.
  * It does not resolve them as in a path: "/app/$EMPTY/" would then replace all of "/app".
- * It also warns of a key that begins with the mount point (mount_path.h). */
+ * It also checks a key that begins with the mount point (mount_path.h). */
 int path_slips_check_key(struct invocation *invocation);
 
 #endif

@@ -146,11 +146,8 @@ static void test_ranges(void **state)
     SAYS(CMD_OK, "3\n", W("get"), W("--prefix"), W("/"), W("--count-only"));
     SAYS(CMD_OK, "0\n", W("get"), W("/none"), W("--count-only"));
     SAYS(CMD_OK, "2\n", W("del"), W("--prefix"), W("/a/"));
-    struct said all = run_with(*state, run_table, BYTES_EMPTY, WORDS(W("del"), W("--prefix"), W("")));
-    assert_int_equal(all.status, CMD_OK);
-    assert_string_equal(all.out, "1\n");
-    assert_non_null(strstr(all.err, "warning: an empty KEY"));
-    said_free(&all);
+    SAYS(CMD_USAGE, "", W("del"), W("--prefix"), W(""));
+    SAYS(CMD_OK, "1\n", W("del"), W("--from-key"), W(""));
 }
 
 /* ---- large deletes ---- */
@@ -428,7 +425,7 @@ static void test_settings_are_read_before_they_are_sent(void **state)
 {
     struct fake_member *member = *state;
     SAYS(CMD_OK, "OK\n", W("put"), W(KV_CONFIG_PREFIX "history"), W("1y"));
-    SAYS(CMD_OK, "31536000\n", W("get"), W(KV_CONFIG_PREFIX "history"), W("--print-value-only"));
+    SAYS(CMD_OK, "31536000s\n", W("get"), W(KV_CONFIG_PREFIX "history"), W("--print-value-only"));
     atomic_store(&member->fail_with, ERR_TIMEOUT);
     struct said said = run_with(member, run_table, BYTES_EMPTY, WORDS(W("put"), W(KV_CONFIG_PREFIX "history"), W("6M")));
     assert_non_null(strstr(said.err, "is ambiguous"));

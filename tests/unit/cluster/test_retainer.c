@@ -149,42 +149,34 @@ static void history_is_kept_for_its_time(void **state)
     assert_int_equal(history_of(fixture).floor, store_revision(node_store(fixture->node)));
 }
 
-/* Returns true if the setting typed deletes a version of a day ago at once. */
-static bool applies_at_once(struct fixture *fixture, const char *typed)
+static void a_history_needs_a_unit(void **state)
 {
-    set(fixture, "history", "30d");
-    put_now(fixture, "/a", "1");
-    put_now(fixture, "/a", "2");
-    kv_rev replaced = store_revision(node_store(fixture->node));
-    sleep_through(fixture, 86400 * NS_PER_S);
-    set(fixture, "history", typed);
-    sleep_through(fixture, 580 * NS_PER_S);
-    bool is_deleted = history_of(fixture).floor >= replaced;
-    sleep_through(fixture, 600 * NS_PER_S);
-    assert_true(history_of(fixture).floor >= replaced);
-    return is_deleted;
-}
-
-static void a_history_that_may_mean_days_waits_ten_minutes(void **state)
-{
-    assert_false(applies_at_once(*state, "3650"));
-    assert_false(applies_at_once(*state, "8760\n"));
-    assert_true(applies_at_once(*state, "3650s"));
-    assert_true(applies_at_once(*state, "100m"));
-    assert_true(applies_at_once(*state, "7200"));
-}
-
-static void a_short_history_without_a_unit_waits_ten_minutes(void **state)
-{
+    static const char *const bare[] = {"0", "90\n", "7200", "7776000"};
     struct fixture *fixture = *state;
     put_now(fixture, "/a", "1");
-    set(fixture, "history", "0\n");
-    sleep_through(fixture, 300 * NS_PER_S);
+    kv_rev revision = store_revision(node_store(fixture->node));
+    for (size_t i = 0; i < ARRAY_COUNT(bare); i++) {
+        struct call call = {.op = {.kind = KV_OP_PUT}, .request.privileged = true};
+        call.op.put.key = BYTES_LITERAL(KV_CONFIG_PREFIX "history");
+        call.op.put.value = bytes_of_text(bare[i]);
+        submit_op(fixture, &call);
+        settle(fixture);
+        assert_int_equal(call.code, ERR_INVALID);
+        kv_request_release(&call.request);
+    }
+    assert_int_equal(store_revision(node_store(fixture->node)), revision);
+}
+
+static void a_stored_history_means_seconds(void **state)
+{
+    struct fixture *fixture = *state;
+    set(fixture, "history", "90s");
+    assert_value(fixture, KV_CONFIG_PREFIX "history", "90");
     stop_clean(fixture);
-    start(fixture); /* a new leader knows only the store */
-    sleep_through(fixture, 280 * NS_PER_S);
-    assert_int_equal(history_of(fixture).floor, 0);
-    sleep_through(fixture, 40 * NS_PER_S);
+    start(fixture);
+    sleep_through(fixture, 80 * NS_PER_S);
+    assert_true(history_of(fixture).floor < history_of(fixture).revision);
+    sleep_through(fixture, 20 * NS_PER_S);
     assert_int_equal(history_of(fixture).floor, history_of(fixture).revision);
 }
 
@@ -338,8 +330,8 @@ int main(void)
         MEMBER(writers_wait_for_room),
         MEMBER(waiting_writers_are_told_that_the_member_stops),
         MEMBER(history_is_kept_for_its_time),
-        MEMBER(a_short_history_without_a_unit_waits_ten_minutes),
-        MEMBER(a_history_that_may_mean_days_waits_ten_minutes),
+        MEMBER(a_history_needs_a_unit),
+        MEMBER(a_stored_history_means_seconds),
         MEMBER(a_little_history_is_kept_from_writes),
         MEMBER(an_oversized_copy_spares_the_last_day),
         MEMBER(steady_writers_use_the_kept_history),

@@ -308,6 +308,9 @@ static void a_txn_is_copied_where_a_time_is_put(void **state)
     assert_bytes_equal(inner.put.value, BYTES_LITERAL("1h"));
     struct kv_txn plain = {.success = ops, .success_count = 1};
     assert_ptr_equal(setting_units_convert_txn(&plain, &arena).success, ops);
+    assert_ok(setting_units_check_txn(&txn, NULL));
+    inner.put.value = BYTES_LITERAL("3600");
+    assert_int_equal(setting_units_check_txn(&txn, NULL), ERR_INVALID);
     arena_release(&arena);
 }
 
