@@ -279,6 +279,7 @@ SHORT_TESTS = \
 	tests/script/sync-restarts \
 	tests/script/sync-rules \
 	tests/script/sync-warnings \
+	tests/script/sync-exposure \
 	tests/script/terminal \
 	tests/script/terminal-forms \
 	tests/script/tour \

@@ -101,13 +101,13 @@ static bool visit_change(struct installer *installer, const struct install_step 
 }
 
 void forecast_plan(struct installer *installer, const struct install_plan *plan,
-                   bool is_prefix_private, const struct forecast_visitor *visitor)
+                   const struct forecast_visitor *visitor)
 {
     struct target_file root;
     bool is_root_public =
         target_stat(&installer->target, ".", &root) == 0 && !is_private_version(&root.version);
     struct privacy host = {.is_top_private = !is_root_public};
-    struct privacy cluster = {.is_top_private = is_prefix_private};
+    struct privacy cluster = {.is_top_private = installer->privacy.is_prefix_private};
     const struct forecast_change creation = {.path = ".",
                                              .after = {.kind = TARGET_FOLDER,
                                                        .mode = TARGET_ROOT_MODE,

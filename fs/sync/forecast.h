@@ -39,6 +39,6 @@ struct install_plan;
 
 /* Visits the changes and refusals of plan. The installer's target must be open. */
 void forecast_plan(struct installer *installer, const struct install_plan *plan,
-                   bool is_prefix_private, const struct forecast_visitor *visitor);
+                   const struct forecast_visitor *visitor);
 
 #endif

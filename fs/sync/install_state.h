@@ -16,6 +16,7 @@ struct installer {
     struct file_set *installed;
     bool needs_recovery; /* records may be unsettled, or were not inspected */
     struct installer_undos undos;
+    struct installer_privacy privacy;
     struct buf unreviewed;        /* the paths that await installer_review */
     struct buf kept_seeds;        /* for installer_take_kept_seeds */
     struct scope spared;          /* by installer_spare */
