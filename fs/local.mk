@@ -68,6 +68,7 @@ libfs_a_SOURCES += \
 libfs_a_SOURCES += \
 	fs/lock/op_lock.c fs/lock/op_lock.h fs/lock/round.c fs/lock/set.c fs/lock/set.h \
 	fs/lock/guarded.c fs/lock/guarded.h \
+	fs/lock/lock_file.c fs/lock/lock_file.h \
 	fs/lock/fence.c fs/lock/fence.h fs/lock/grant.c fs/lock/grant.h fs/lock/release.c fs/lock/release.h \
 	fs/lock/shared.c fs/lock/shared.h fs/lock/table.c fs/lock/table.h
 

@@ -12,6 +12,7 @@
 #define STATUS_FMASK "fmask" /* lines of a mount whose mask keeps other users out */
 #define STATUS_DMASK "dmask"
 #define STATUS_KEEPER_LOST "off, because the keeper has ended" /* begins the line "restart" */
+#define STATUS_LOST_LOCKS "lost locks"   /* they make the mount refuse changes */
 #define STATUS_CERTIFICATE "certificate" /* the name of a warning about the --peer-* options */
 #define STATUS_CLIENT_KEYS "client keys" /* the name of a line that kv_status.is_guarded adds */
 #define STATUS_EXPOSED                                                                             \

@@ -58,6 +58,7 @@ LONG_TESTS = \
 	tests/script/host-warnings \
 	tests/script/trust \
 	tests/mount/69-disks.sh \
+	tests/mount/88-lock-file.sh \
 	tests/soak/check.sh \
 	tests/mount/63-like-ext4.sh \
 	tests/convergence/check.sh \

@@ -1,7 +1,8 @@
 /* Decides whether a server is healthy, for "health" and "status".
  *
- * A member is healthy if it serves a read that a quorum has confirmed, and has no alarm and no
- * error. A client is healthy if its copy is recent, and it has no alarm.
+ * A member is healthy if it serves a read that a quorum has confirmed, and has no alarm, no error,
+ * and no lost lock that stops its mount. A client is healthy if its copy is recent, and it has no
+ * alarm.
  */
 #ifndef CLUSTER_COMMAND_HEALTH_CHECK_H
 #define CLUSTER_COMMAND_HEALTH_CHECK_H

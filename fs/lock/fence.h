@@ -2,8 +2,8 @@
  * was paused does not know yet, so its transactions compare that the key of the lock exists.
  *
  * A lock protects its file and the companions of that file: NAME-journal, NAME-wal and NAME-shm,
- * and all files of a database with shared memory (shared.h). With the mount option fence=mount it
- * protects all files.
+ * and all files of a database with shared memory (shared.h). That of a lock file (lock_file.h)
+ * protects all files, as each lock does with the mount option fence=mount.
  *
  * A process that still has NAME open on the mount of a dead daemon has lost its locks too, and
  * cannot change the companions of NAME until it closes that descriptor or locks NAME again.

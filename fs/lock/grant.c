@@ -8,6 +8,7 @@
 
 #include <errno.h>
 
+#include "fs/lock/lock_file.h"
 #include "fs/lock/release.h"
 #include "fs/lock/shared.h"
 #include "fs/open/coherence.h"
@@ -32,6 +33,7 @@ static void finish(struct fs_op *op, int error)
         lock_table_release(op);
         return;
     }
+    lock_file_classify(file);
     if (!file->held.count) /* another thread has closed the file */
         release_on_last(file);
     table_sweep(file);

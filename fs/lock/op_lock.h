@@ -3,6 +3,7 @@
 #define FS_OP_LOCK_H
 
 #include "fs/tree/op.h"
+#include "proto/status_report.h"
 
 enum err_code locks_open(struct fs *fs, struct err *err) MUST_USE;      /* sets fs->locks */
 /* Frees the locks for other hosts, once the saves have ended. */
@@ -23,5 +24,8 @@ bool locks_end_with(const struct fs_op *op);
 int locks_error(const struct fs_op *op);
 /* How many are held; for .fs/status. */
 size_t locks_count(const struct fs *fs);
+/* Writes a line if lost locks make the mount refuse all changes. It names the files and holders
+ * that the user uid may know. */
+void locks_write_status(struct fs *fs, uid_t uid, const struct status_writer *to);
 
 #endif

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "fs/lock/fence.h"
+#include "fs/lock/lock_file.h"
 #include "fs/lock/op_lock.h"
 #include "fs/lock/release.h"
 #include "fs/lock/shared.h"
@@ -88,8 +89,9 @@ static struct locked *file_new(struct fs_locks_table *table, struct node *node, 
 {
     struct locked *file = mem_xzalloc(sizeof(*file));
     record_init(&file->record, node->record.records, RECORD_LOCKS);
-    struct list *lists[] = {&file->of_shared, &file->arrived,  &file->released,
-                            &file->asking,    &file->granting, &file->releasing};
+    struct list *lists[] = {&file->of_shared, &file->of_lock_files, &file->arrived,
+                            &file->released,  &file->asking,        &file->granting,
+                            &file->releasing};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         list_init(lists[i]);
     file->table = table;
@@ -122,6 +124,7 @@ static void file_free(struct locked *file)
     hash_table_remove(&file->table->files, &file->by_ino);
     list_remove(&file->all);
     list_remove(&file->of_shared);
+    list_remove(&file->of_lock_files);
     node_unref(&file->table->fs->nodes, file->node);
     lock_set_release(&file->held);
     lock_set_release(&file->others);
@@ -221,6 +224,7 @@ void lock_table_release(struct fs_op *op)
             lock_set_grant(&file->held, &locking->replaced[i]);
     table->count += file->held.count;
     file->is_lost = file->is_lost && file->held.count;
+    lock_file_classify(file);
     record_touch(&file->record);
     if (!file->held.count)
         release_on_last(file);
@@ -237,27 +241,32 @@ static void on_changed(struct fs *fs, struct bytes key)
     uint64_t ino;
     int64_t lease;
     if (!table_key_parse(key, &ino, &lease)) {
+        LIST_FOR_EACH(link, &fs->locks->all)
+            lock_file_on_changed(container_of(link, struct locked, all), 0);
         wake_all(fs->locks);
         return;
     }
     struct locked *file = find(fs->locks, ino);
     if (lease == fs->locks->lease.id)
         mount_lease_check(&fs->locks->lease);
-    if (file && lease == file->lease)
+    if (!file)
+        return;
+    if (lease == file->lease)
         file->is_certain = false; /* a txn that had timed out may have changed the key */
-    if (file)
-        wake(file);
+    lock_file_on_changed(file, lease);
+    wake(file);
 }
 
 /* The lease of the file's key has expired, so other hosts may have taken its locks. */
 static void lose(struct locked *file)
 {
     record_touch(&file->record);
+    lock_file_on_expired(file);
     file->is_lost = file->held.count > 0;
     file->lease = 0;
     file->is_certain = true;
     buf_clear(&file->published);
-    if (file->is_lost)
+    if (file->is_lost && !file->is_lock_file)
         fs_say(file->table->fs, LOG_LEVEL_WARNING,
                "the locks on inode %" PRIu64
                " have expired; saves to it fail until they are released",
@@ -296,6 +305,7 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     mount_lease_init(&table->lease, fs);
     list_init(&table->all);
     list_init(&table->shared);
+    list_init(&table->lock_files);
     fs_timer_init(&table->alone, on_alone);
     fs->lock_changed = on_changed;
     fs->locks_through = locks_through;

@@ -17,7 +17,7 @@
  *     the release.
  *   - A save to a file with published locks requires that their key exists. If the lease has
  *     expired, the locks are lost: saves and new locks are rejected until the owners have
- *     released the lost locks.
+ *     released the lost locks. Only those of a lock file can be taken again (lock_file.h).
  *   - Only one host at a time holds POSIX locks on a shared memory file (shared.h).
  *   - After another host has changed such a database, the first lock on its shared memory file
  *     must be a write lock, whose owner reinitializes the memory. The owner of a read lock would
@@ -75,7 +75,7 @@ struct locked {
     struct fs_locks_table *table;
     struct hash_link by_ino;
     struct record record;
-    struct list all, of_shared;
+    struct list all, of_shared, of_lock_files;
     uint64_t ino;
     struct node *node;   /* of the first request; referenced */
     struct node *shared; /* node, if it is a file of shared memory; else NULL */
@@ -87,6 +87,11 @@ struct locked {
     int64_t lease;       /* of the mount's key for this file; 0: there is no key */
     bool is_certain;     /* that key is known to have the value in published */
     struct buf published;
+    /* lock_file.h */
+    bool is_lock_file;
+    bool is_untouched; /* no key of another mount has changed since this mount's key was deleted */
+    int64_t lapsed_lease; /* that has expired, while the locks are being taken again; else 0 */
+    int64_t lapsed_ms;    /* when that began */
     /* rounds */
     struct list arrived;  /* ops for the next round that ask */
     struct list released; /* ops for the next round that have released a lock */
@@ -102,7 +107,7 @@ struct fs_locks_table {
     struct fs *fs;
     struct mount_lease lease;
     struct hash_table files;
-    struct list all, shared;
+    struct list all, shared, lock_files;
     size_t count; /* of held locks */
     uint32_t busy_count;
     struct fs_timer alone; /* checks whether the member is still alone */

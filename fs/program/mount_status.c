@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "fs/kernel/invisible.h"
+#include "fs/lock/op_lock.h"
 #include "fs/open/rewrite.h"
 #include "fs/program/keeper_link.h"
 #include "fs/restart/restart.h"
@@ -38,6 +39,7 @@ void mount_write_status_for(const struct mount *mount, uid_t uid, const struct s
     const char *warning = invisible_warning(mount->fs);
     if (warning)
         status_write_text(to, "callers", warning);
+    locks_write_status(mount->fs, uid, to);
     rewrites_write_status(mount->fs, uid, to);
     unfinished_write_status(mount->fs, uid, to);
 }

@@ -91,6 +91,9 @@ static void add_uncoded(struct summary *summary, const struct status_field *fiel
         add_sentence(summary, is_tolerated ? SUMMARY_WARNING : SUMMARY_ERROR, "", field,
                      " The daemon's log has the details.");
     }
+    if (strcmp(name, STATUS_LOST_LOCKS) == 0)
+        add_sentence(summary, SUMMARY_ERROR, "locks have expired while they were held: ", field,
+                     "");
     if (bytes_starts_with(field->name, BYTES_LITERAL("peer ")))
         summary_add_problem(summary, SUMMARY_WARNING, "Member %s: %s", name + strlen("peer "),
                             summary_string(summary, field->text));

@@ -228,6 +228,8 @@ static void wait_for(struct sim_mount *mount, struct sim_call *call)
         if (i % 100 == 0 && kv_direct_is_idle(&mount->direct) && !list_is_empty(&mount->fs->timers)) {
             container_of(mount->fs->timers.next, struct fs_timer, link)->at_ms = 0;     /* only time can help */
             fs_on_alarm(mount->fs);
+        } else if (i % 500 == 0) { /* a request that is repeated leaves the store no idle turn */
+            fs_on_alarm(mount->fs);
         }
     }
     CHECK(call->answered);

@@ -389,7 +389,7 @@ static void a_held_lock_confirms_a_removed_file(void **state)
 static void other_files_are_fenced_by_option_only(void **state)
 {
     struct sim_mount *mount = *state;
-    kv_direct_other_put(&mount->direct, "/lock", "");
+    kv_direct_other_put(&mount->direct, "/lock", "content");
     kv_direct_other_put(&mount->direct, "/a", "a");
     kv_direct_other_put(&mount->direct, "/b", "b");
     struct sim_file file = open_as(mount, "lock", O_RDWR, FIRST);

@@ -3,6 +3,7 @@
  * If the lease expires, the locks are lost. */
 #include <sys/file.h>
 
+#include "fs/lock/op_lock.h"
 #include "fs/lock/table.h"
 #include "fs/open/conflict.h"
 #include "tests/unit/fs/files/fixture.h"
@@ -262,6 +263,157 @@ static void a_failed_upgrade_keeps_the_read_lock(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
+/* ---- lock files ---- */
+
+/* Locks the empty file "lock", and returns it. The file "f" exists. */
+static struct sim_file hold_lock_file(struct sim_mount *mount)
+{
+    kv_direct_other_put(&mount->direct, "/lock", "");
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_as(mount, "lock", O_RDWR, FIRST);
+    assert_int_equal(lock(mount, &file, LOCK_EX), 0);
+    return file;
+}
+
+static void expire(struct sim_mount *mount)
+{
+    int64_t lease;
+    assert_true(count_keys(mount, KV_LOCK_PREFIX, &lease) > 0);
+    kv_direct_expire(&mount->direct, lease);
+}
+
+static void other_takes_turn(struct sim_mount *mount, const struct sim_file *file)
+{
+    struct arena arena = {0};
+    uint64_t ino = node_by_id(&mount->fs->nodes, file->node)->told.attr.st_ino;
+    struct kv_op op = {.kind = KV_OP_DELETE, .del.key = table_key(ino, 7, &arena)};
+    other_locks(mount, file, true);
+    kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &op, .success_count = 1});
+    arena_release(&arena);
+}
+
+static bool status_has(struct sim_mount *mount, uid_t uid, const char *text)
+{
+    struct buf status = {0};
+    locks_write_status(mount->fs, uid, &(struct status_writer){.text = &status});
+    buf_append_u8(&status, 0);
+    bool has = strstr((const char *)status.data, text) != NULL;
+    buf_release(&status);
+    return has;
+}
+
+static void assert_stopped_until_unlock(struct sim_mount *mount, const struct sim_file *file)
+{
+    assert_int_equal(sim_unlink(mount, "f"), -ESTALE);
+    pass_time(mount);
+    assert_int_equal(sim_rename(mount, "f", "g"), -ESTALE);
+    assert_true(status_has(mount, 0, "lost locks: \"/lock\" by process 5000100"));
+    assert_true(status_has(mount, 4321, "lost locks: 1 not named here"));
+    assert_int_equal(lock(mount, file, LOCK_UN), 0);
+    assert_false(status_has(mount, 0, "lost locks"));
+    assert_int_equal(sim_unlink(mount, "f"), 0);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 0);
+}
+
+/* Each change begins before the mount knows of the expiry. */
+static void a_lock_file_that_nobody_took_is_locked_again(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = hold_lock_file(mount), made;
+    struct sim_file writer = open_as(mount, "f", O_WRONLY | O_TRUNC, SECOND);
+    assert_int_equal(sim_write(mount, &writer, 0, "new"), 0);
+    expire(mount);
+    assert_int_equal(sim_close(mount, &writer), 0);
+    expire(mount);
+    assert_int_equal(sim_rename(mount, "f", "g"), 0);
+    assert_value(mount, "/g", "new");
+    expire(mount);
+    assert_int_equal(sim_create(mount, "made", O_RDWR | O_EXCL, 0644, SECOND, &made), 0);
+    assert_int_equal(sim_close(mount, &made), 0);
+    expire(mount);
+    assert_int_equal(sim_unlink(mount, "g"), 0);
+    expire(mount);
+    assert_int_equal(lock(mount, &file, LOCK_EX), 0);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 1);
+    assert_false(status_has(mount, 0, "lost locks"));
+    assert_int_equal(conflicts_count(mount->fs), 0);
+}
+
+static void a_lock_file_that_another_host_had_stops_all_changes(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = hold_lock_file(mount);
+    expire(mount);
+    other_takes_turn(mount, &file);
+    assert_stopped_until_unlock(mount, &file);
+}
+
+static void a_lock_file_can_be_lost_while_it_is_locked_again(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = hold_lock_file(mount);
+    const struct locked *locked =
+        table_find(mount->fs->locks, node_by_id(&mount->fs->nodes, file.node));
+    expire(mount);
+    /* Stops when the transaction that publishes the lock again is submitted. */
+    for (int turn = 0; !locked->lapsed_lease || !locked->lease; turn++) {
+        assert_true(turn < 100);
+        fs_on_alarm(mount->fs);
+        kv_direct_turn(&mount->direct);
+    }
+    other_takes_turn(mount, &file);
+    assert_stopped_until_unlock(mount, &file);
+}
+
+static void a_gap_leaves_a_lock_file_in_doubt(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = hold_lock_file(mount);
+    expire(mount);
+    mount->fs->observer.reset(&mount->fs->observer);
+    assert_stopped_until_unlock(mount, &file);
+}
+
+static void what_preceded_the_expiry_does_not_count(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = hold_lock_file(mount);
+    other_takes_turn(mount, &file);
+    mount->fs->observer.reset(&mount->fs->observer);
+    expire(mount);
+    assert_int_equal(sim_unlink(mount, "f"), 0);
+}
+
+static void assert_only_the_lock_is_lost(struct sim_mount *mount, const struct sim_file *file)
+{
+    expire(mount);
+    assert_int_equal(sim_unlink(mount, "f"), 0);
+    pass_time(mount);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 0);
+    assert_false(status_has(mount, 0, "lost locks"));
+    assert_int_equal(lock(mount, file, LOCK_UN), 0);
+}
+
+static void fence_file_knows_no_lock_files(void **state)
+{
+    struct sim_mount *mount = *state;
+    mount->fs->options.fence = FS_FENCE_FILE;
+    struct sim_file file = hold_lock_file(mount);
+    assert_only_the_lock_is_lost(mount, &file);
+}
+
+static void a_read_lock_or_a_content_makes_no_lock_file(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = hold_lock_file(mount);
+    assert_int_equal(lock(mount, &file, LOCK_SH), 0);
+    assert_only_the_lock_is_lost(mount, &file);
+    file = hold_lock_file(mount);
+    assert_int_equal(sim_write(mount, &file, 0, "data"), 0);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    assert_only_the_lock_is_lost(mount, &file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +427,13 @@ int main(void)
         WITH_FILES(a_lock_that_was_refused_does_not_stay_published),
         WITH_FILES(a_new_file_without_space_cannot_be_locked),
         WITH_FILES(locks_are_published_when_a_second_member_comes),
+        WITH_FILES(a_lock_file_that_nobody_took_is_locked_again),
+        WITH_FILES(a_lock_file_that_another_host_had_stops_all_changes),
+        WITH_FILES(a_lock_file_can_be_lost_while_it_is_locked_again),
+        WITH_FILES(a_gap_leaves_a_lock_file_in_doubt),
+        WITH_FILES(what_preceded_the_expiry_does_not_count),
+        WITH_FILES(fence_file_knows_no_lock_files),
+        WITH_FILES(a_read_lock_or_a_content_makes_no_lock_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
