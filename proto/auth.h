@@ -56,6 +56,11 @@ struct auth_change {
     struct auth_permission permission;
 };
 
+#define AUTH_CLOSED_TEXT                                                                           \
+    "the port admits nobody while authentication is disabled: run \"concordfs auth enable\" on a " \
+    "member, or restart this one with --client-ca FILE, or with --open-clients if everybody who "  \
+    "reaches the port may read and change all keys"
+
 /*   reason             code          gRPC status           text, behind "etcdserver: " */
 #define AUTH_REFUSALS(X)                                                                           \
     X(NO_ROOT_USER, NOT_FOUND, FAILED_PRECONDITION, "root user does not exist")                    \
@@ -78,7 +83,8 @@ struct auth_change {
     X(TOO_MANY_USERS, TOO_BIG, RESOURCE_EXHAUSTED, "too many users")                               \
     X(TOO_MANY_ROLES, TOO_BIG, RESOURCE_EXHAUSTED, "too many roles")                               \
     X(TOO_MANY_RIGHTS, TOO_BIG, RESOURCE_EXHAUSTED, "too many permissions in a role")              \
-    X(NAME_TOO_LONG, TOO_BIG, INVALID_ARGUMENT, "user and role names have at most 255 bytes")
+    X(NAME_TOO_LONG, TOO_BIG, INVALID_ARGUMENT, "user and role names have at most 255 bytes")      \
+    X(CLOSED, DENIED, PERMISSION_DENIED, AUTH_CLOSED_TEXT)
 
 /* The numbers stand in sessions' answers (mvcc/FORMAT): new ones go to the end. */
 enum auth_refusal {

@@ -37,6 +37,9 @@ void status_format(struct buf *ret, const struct kv_status *status, const char *
 /* The same as text and as data. */
 void status_write(const struct status_writer *to, const struct kv_status *status, const char *data_folder);
 
+/* Describes whom the port for etcd's clients admits, for the status and the log. */
+const char *status_client_access(enum kv_client_access access);
+
 /* Returns true if a cluster with that many voters has more than are advisable, and writes the advice to ret. */
 bool status_advise_on_voters(size_t voters, char ret[ERR_TEXT_SIZE]);
 /* Returns a warning about the member that is the last of so many voters, if it adds a risk and no

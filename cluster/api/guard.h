@@ -7,8 +7,8 @@
  *
  * A client is identified by a token in the "token" or "authorization" header, or by the common name
  * of its certificate. Clients of the local socket are trusted if they run as root or as the
- * member's user (rpc_is_trusted). While authentication is disabled, every client has full access
- * outside the system range.
+ * member's user (rpc_is_trusted). While authentication is disabled, all other clients are refused
+ * if api.needs_login is set, and otherwise have full access outside the system range.
  *
  * Another member may have just issued a token or added a user. A call with an unknown one is
  * therefore held until this member's state is at least as new as every earlier response.
@@ -40,6 +40,7 @@ struct guard {
 };
 
 /* Finds the user of a call; the name lives in arena. After a refusal, ret has no user.
+ *   CLOSED        authentication is disabled, and api.needs_login is set
  *   USER_EMPTY    there are no credentials
  *   BAD_TOKEN     the token is malformed, unknown or expired; or it is a simple token, and its user
  *                 was deleted or has a new password

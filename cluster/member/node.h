@@ -68,7 +68,7 @@ struct node_options {
     bool is_founder;                    /* it is one of the first members, and had a key pair before: see trust.h */
     const char *listen_address;         /* where it listens for them; NULL: nowhere */
     const char *address;                /* where they reach it; NULL: listen_address */
-    bool checks_clients;                /* they need a certificate */
+    enum kv_client_access client_access; /* while authentication is disabled */
     const char *client_url;             /* where clients of etcd reach it; NULL: nowhere. Borrowed for the call */
     struct generations *generations;    /* borrowed; NULL: every data folder is accepted */
     struct former *former;              /* the cluster that a recovery has replaced; borrowed; NULL: none */

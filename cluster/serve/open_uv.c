@@ -239,16 +239,22 @@ static void write_more_metrics(void *context, struct buf *ret)
 
 static void say_warning(void *context, const char *line) { loop_say(context, LOG_LEVEL_WARNING, line); }
 
-/* Who may come in: for the log. */
-static const char *who_may(const struct start *start, bool is_guarded)
+/* A closed port is also reported to the terminal of the start, because its clients will fail. */
+static void report_client_port(struct member *member)
 {
-    if (is_guarded)
-        return start->certificate[0] ? "encrypted; users can do what their roles allow"
-                                     : "users can do what their roles allow; passwords are not encrypted";
-    if (start->client_authority[0])
-        return "clients with a certificate can read and change all keys";
-    return start->certificate[0] ? "encrypted; whoever reaches this address can read and change all keys"
-                                 : "whoever reaches this address can read and change all keys";
+    const struct start *start = &member->opening.start;
+    enum kv_client_access access =
+        store_is_guarded(node_store(member->node)) ? KV_CLIENTS_USERS : start_client_access(start);
+    const char *encryption = start->certificate[0]        ? ", encrypted"
+                             : access == KV_CLIENTS_USERS ? ", where passwords are not encrypted"
+                                                          : "";
+    char *line = mem_xformat("listening for clients on %s%s; %s", start->listen_client, encryption,
+                             status_client_access(access));
+    if (access == KV_CLIENTS_NOBODY && member->announce)
+        opening_announce(member, line);
+    else
+        loop_say(member, LOG_LEVEL_NOTICE, line);
+    free(line);
 }
 
 static enum err_code open_clients(struct member *member, struct err *err)
@@ -282,9 +288,7 @@ static enum err_code open_clients(struct member *member, struct err *err)
         loop_say(member, LOG_LEVEL_NOTICE, line);
     if (!start->listen_client[0])
         return ERR_OK;
-    snprintf(line, sizeof line, "listening for clients on %s; %s", start->listen_client,
-             who_may(start, store_is_guarded(node_store(member->node))));
-    loop_say(member, LOG_LEVEL_NOTICE, line);
+    report_client_port(member);
     if (start->client_authority[0] && !store_hides_client_keys(node_store(member->node)))
         loop_say(member, LOG_LEVEL_WARNING, STATUS_EXPOSED);
     return ERR_OK;

@@ -38,7 +38,7 @@ struct mount_options {
     /* of the member; NULL: not said */
     const char *listen, *advertise, *join, *listen_client, *certificate, *key, *client_authority;
     const char *advertise_client, *listen_metrics, *progress, *listen_hosts, *advertise_hosts;
-    const char *peer_certificate, *peer_key, *peer_authority;
+    const char *peer_certificate, *peer_key, *peer_authority, *open_clients;
     bool learner;
     bool is_named[MOUNT_OPTIONS_MAX];      /* for mount_options_names */
     bool is_replaced[MOUNT_OPTIONS_MAX];   /* for mount_options_is_replaced */

@@ -75,6 +75,13 @@ static void advise_on_quota(struct summary *summary)
                            QUOTA_COMMAND, NULL);
 }
 
+/* Returns true if the port for etcd's clients admits nobody, or everybody. */
+static bool needs_attention(struct bytes client_access)
+{
+    return bytes_starts_with(client_access, BYTES_LITERAL("closed:")) ||
+           bytes_starts_with(client_access, BYTES_LITERAL("open:"));
+}
+
 /* Handles a field that has no problem code, by its name. */
 static void add_uncoded(struct summary *summary, const struct status_field *field)
 {
@@ -100,6 +107,8 @@ static void add_uncoded(struct summary *summary, const struct status_field *fiel
     for (size_t i = 0; i < ARRAY_COUNT(notices); i++)
         if (strcmp(name, notices[i].name) == 0)
             add_sentence(summary, SUMMARY_WARNING, notices[i].title, field, notices[i].advice);
+    if (strcmp(name, "client access") == 0 && needs_attention(field->text))
+        add_sentence(summary, SUMMARY_WARNING, "client access is ", field, "");
     if (strcmp(name, "damaged members") == 0)
         summary_repeat_remedy(summary, "", "verify");
 }
