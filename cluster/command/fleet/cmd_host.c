@@ -9,7 +9,8 @@ static const char help[] =
     "       concordfs host invite NAME --prefix PREFIX --publish [--ttl TIME]\n"
     "       concordfs host invitations [--json]\n"
     "       concordfs host list [--group GROUP] [--invitation ID] [--long] [--json]\n"
-    "       concordfs host revoke HOST | --group GROUP | --invitation ID [--with-hosts]\n"
+    "       concordfs host revoke HOST [--keep-invitation]\n"
+    "       concordfs host revoke --group GROUP | --invitation ID [--with-hosts]\n"
     "       concordfs host forget HOST | --absent TIME [--group GROUP]\n"
     "       concordfs host adopt [DIR]\n"
     "       concordfs host retry [--force] [DIR] | HOST | --group GROUP | --all\n"
@@ -21,7 +22,8 @@ static const char help[] =
     "  invite              print an invitation, for \"concordfs mount --join FILE DIR\"\n"
     "  invitations         list the invitations\n"
     "  list                print each host's revision, lag, version and last result\n"
-    "  revoke              send nothing more to hosts; they keep their copies\n"
+    "  revoke              send nothing more to hosts, and end their invitations; they keep\n"
+    "                      their copies\n"
     "  forget              remove absent hosts from the list; they can enrol again\n"
     "  adopt               let all hosts accept the state of a restored or recovered cluster;\n"
     "                      with DIR, on a host: let that client mount accept its source\n"
@@ -54,6 +56,8 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct host_admin, invitation), .actions = "list revoke", .is_once = true},
     {"with-hosts", 0, NULL, "also revoke the hosts that have used the invitation",
      OPTION_FLAG(struct host_admin, includes_hosts), .actions = "revoke", .is_once = true},
+    {"keep-invitation", 0, NULL, "spare the invitation of HOST, with which it can enrol again",
+     OPTION_FLAG(struct host_admin, keeps_invitation), .actions = "revoke", .since = 20},
     {"absent", 0, "TIME", "all hosts that have been absent for this long; 0: for any time",
      OPTION_TEXT(struct host_admin, absent), .actions = "forget", .is_once = true},
     {"all", 0, NULL, "all hosts whose command has failed",
