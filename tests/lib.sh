@@ -24,6 +24,7 @@
 #                                 succeeds. After $WAIT_S seconds it reports a failure and returns
 #                                 1, which ends a test that has "set -e"
 #   has_ended PID                 tests whether all threads of the process have exited
+#   open_clients_of PROGRAM       prints --open-clients, unless PROGRAM is too old for that option
 #   now_ms                        prints the time in milliseconds
 #
 # Reporting.
@@ -130,6 +131,8 @@ make_work() {
 remove_work() {
     if [ -n "${KEEP-}" ]; then echo "kept: $work"; else rm -rf "$work"; fi
 }
+
+open_clients_of() { "$1" serve --help | grep -om 1 -e --open-clients || :; }
 
 # 0A is the state LISTEN.
 port_is_free() { ! grep -qs ":$(printf %04X "$1") 0*:0000 0A" /proc/net/tcp /proc/net/tcp6; }

@@ -114,6 +114,7 @@ upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS) upgrade-check-certificate
 	  echo "== upgrade from $$old"; \
 	  $(upgrade_test) $(srcdir)/tests/script/upgrade $$old && \
 	  $(upgrade_test) $(srcdir)/tests/script/downgrade $$old && \
+	  $(upgrade_test) $(srcdir)/tests/script/upgrade-etcd-clients $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-sync $$old || exit 1; \

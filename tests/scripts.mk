@@ -28,6 +28,7 @@ BUSY_TESTS = \
 	tests/mount/62-segments.sh \
 	tests/script/package \
 	tests/mount/81-power.sh \
+	tests/script/client-access \
 	tests/script/client-port \
 	tests/script/scrub \
 	tests/mount/30-torn.sh \

@@ -96,9 +96,10 @@ start_follower() {
     for name in a b c; do
         pick_port
         mkdir "$base/$name"
+        [ -z "$join" ] || "$program" member invite --data "$base/a.data" >"$join"
         "$program" mount --data "$base/$name.data" --name "$name" --listen "127.0.0.1:$port" ${join:+--join "$join"} \
             "$base/$name" 2>"$base/log" || { cat "$base/log" >&2 && exit 1; }
-        join=${join:-127.0.0.1:$port}
+        join=$base/invitation
     done
     age_store "$program" "$base/a.data" "$base/a"
     BENCH_FOLLOWER_PID=$(cat "$base/c.data/lock")

@@ -4,7 +4,7 @@
 . "$SRCDIR/tests/bench/aged.sh"
 : "${KEYS:=1000000}"
 pick_ports clients
-serve a --listen-client "${at[clients]}"
+serve a --listen-client "${at[clients]}" --open-clients
 age_store "$program" "$(data a)" || exit
 KEYS_EACH=$KEYS "$BUILDDIR/tests/script/many" "$(data a)" "$KEYS" 256 /keys || exit
 sleep 5     # LevelDB compacts

@@ -145,7 +145,7 @@ void bench_puts(struct rig *rig, bool is_full)
     run_stages(rig, is_full);
     if (!idle || !*idle)
         return;
-    setenv("BENCH_JOIN", rig_address(rig, 0), 1);
+    setenv("BENCH_MEMBER", rig_data_path(rig, 0), 1);
     if (system("sh \"$BENCH_SCRIPT\" --add-idle") != 0)
         bench_die("the idle mounts do not come up");
     printf("the same with %s idle mounts:\n", idle);

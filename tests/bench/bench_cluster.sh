@@ -21,15 +21,17 @@ FULL=${FULL:-0}
 [ "$FULL" != 0 ] || FULL=
 IDLE=${IDLE:-${FULL:+61}}
 IDLE=${IDLE:-8}
+export BENCH_PROGRAM="$program"
 
 # --- idle mounts: bench_puts calls this script again ---
 
 # A mount of a member that never votes and that nobody uses.
-add_idle() { # FOLDER JOIN COUNT
+add_idle() { # FOLDER MEMBER_DATA COUNT
     for number in $(seq "$3"); do
         mkdir -p "$1/idle-$number"
         pick_port
-        "$program" mount --data "$1/idle-data-$number" --name "idle-$number" --join "$2" --learner \
+        "$program" member invite --data "$2" >"$1/invitation"
+        "$program" mount --data "$1/idle-data-$number" --name "idle-$number" --join "$1/invitation" --learner \
             --listen "127.0.0.1:$port" "$1/idle-$number" >"$1/idle-$number.out" 2>&1 || {
             cat "$1/idle-$number.out" >&2
             return 1
@@ -37,7 +39,7 @@ add_idle() { # FOLDER JOIN COUNT
     done
 }
 if [ "${1-}" = --add-idle ]; then
-    add_idle "$BENCH_FOLDER" "$BENCH_JOIN" "$BENCH_IDLE"
+    add_idle "$BENCH_FOLDER" "$BENCH_MEMBER" "$BENCH_IDLE"
     exit
 fi
 
@@ -126,8 +128,6 @@ mount_voters() {
     done
     for one in $started; do wait "$one" || { cat "$base"/*.out >&2 && return 1; }; done
     until echo begin >"$base/a/begin"; do sleep 0.1; done 2>/dev/null
-    join=${list#a=}
-    join=${join%%,*}
 }
 look_both_ways() { # leader, follower, another one, name
     count=${FULL:+3000}
@@ -148,7 +148,7 @@ bench_visibility() {
     esac
     # shellcheck disable=SC2086
     look_both_ways "$leader" $others visible
-    add_idle "$base" "$join" "$IDLE"
+    add_idle "$base" "$base/data-a" "$IDLE"
     echo "the same with $IDLE idle mounts:"
     # shellcheck disable=SC2086
     look_both_ways "$leader" $others visible

@@ -217,10 +217,11 @@ run() {
 }
 
 if [ -n "${BASELINE:-}" ]; then
+    mapfile -t opens < <(open_clients_of "$BASELINE")
     # The baseline runs as the side "etcd", so this replaces the function of etcd/lib.sh.
     start_etcd() { # SIDE NAME LIST
         "$BASELINE" serve --data "$(data "$1.$2")" --name "$2" --cluster "$(list_of "$1" '')" \
-            --listen-client "${client[$1.$2]}" "${our_tls[@]}" || exit 1
+            --listen-client "${client[$1.$2]}" "${opens[@]}" "${our_tls[@]}" || exit 1
         etcd_pids+=("$(pid_of "$1.$2")")
     }
 fi

@@ -27,9 +27,10 @@ if [ "$BENCH_ROUNDS" != 0 ] && [ "$(ulimit -n)" -lt $((2 * feeds + 1024)) ]; the
 fi
 trap 'umount -lq "$work"/mnt/*; clean_up' EXIT
 
+mapfile -t opens < <(open_clients_of "$program")
 start_ours() { # NAME LIST
     serve "$1" --cluster "$2" --listen-hosts "${at[$1.hosts]}" \
-        --listen-client "${client[ours.$1]}" "${our_tls[@]}" 2>>"$work/log" &
+        --listen-client "${client[ours.$1]}" "${opens[@]}" "${our_tls[@]}" 2>>"$work/log" &
 }
 term() { status_has a '^term:' | tr -dc 0-9; }
 # Counts the hosts that are connected to the member $1.

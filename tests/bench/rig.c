@@ -256,6 +256,12 @@ void rig_start(struct rig *rig, size_t place)
 
 void rig_join(struct rig *rig, size_t place)
 {
+    setenv("BENCH_MEMBER", rig->places[0].data_path, 1);
+    char *reserve = mem_xformat("\"$BENCH_PROGRAM\" member add --data \"$BENCH_MEMBER\" %s %s >/dev/null",
+                                rig->places[place].name, rig->places[place].address);
+    if (system(reserve) != 0)
+        bench_die("cannot reserve a place for %s", rig->places[place].name);
+    free(reserve);
     start(rig, place, &(struct start_options){.name = rig->places[place].name,
                                               .listen = rig->places[place].address,
                                               .join = rig->places[0].address,

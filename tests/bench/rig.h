@@ -69,7 +69,7 @@ size_t rig_other(size_t place);                 /* another voter */
 int64_t rig_kill(struct rig *rig, size_t place);
 /* Starts it on the data it has; returns at once. See rig_shared's times. */
 void rig_start(struct rig *rig, size_t place);
-/* A new member at that place, a learner; likewise. */
+/* A new member at that place, a learner; likewise. $BENCH_PROGRAM reserves its place. */
 void rig_join(struct rig *rig, size_t place);
 void rig_wait_serves(struct rig *rig, size_t place);
 /* Returns when the member has applied that; *ret_ns: when it had. */

@@ -64,7 +64,7 @@ start_etcd() { # SIDE NAME LIST
 }
 
 start_ours() { # NAME LIST
-    serve "$1" --cluster "$2" --listen-client "${client[ours.$1]}" "${our_tls[@]}" || wrong "$1 does not start"
+    serve "$1" --cluster "$2" --listen-client "${client[ours.$1]}" --open-clients "${our_tls[@]}" || wrong "$1 does not start"
 }
 
 list_of() { # SIDE PREFIX: NAME=PREFIX+ADDRESS,..

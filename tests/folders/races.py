@@ -14,6 +14,7 @@ import contextlib
 import itertools
 import os
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -128,6 +129,9 @@ def start(members: Members, program: str, relay: Relay) -> list[str]:
     join = ["--learner", "--join", f"127.0.0.1:{ports[0]}"]
     for name, outer, inner in zip("ab", ports[:2], ports[2:]):
         relay.forward(outer, inner, name == "b")
+        if name == "b":
+            subprocess.run([program, "member", "add", "--data", members.path("a.data"), name,
+                            f"127.0.0.1:{outer}"], stdout=subprocess.DEVNULL, check=True)
         members.start_member(name, [program, "mount", "-f", "-o", "timeo=60s", "--name", name,
                                     "--listen", f"127.0.0.1:{inner}",
                                     "--advertise", f"127.0.0.1:{outer}", *join * (name == "b")])

@@ -43,7 +43,7 @@ class ApiMounts(Mounts):
         if not self.api_port:
             # Choose a free port that is not among those of the three members.
             self.api_port = max(set(pick_ports(len(HOSTS) + 1)) - set(pick_ports(len(HOSTS))))
-            command = [*command, "--listen-client", f"127.0.0.1:{self.api_port}"]
+            command = [*command, "--listen-client", f"127.0.0.1:{self.api_port}", "--open-clients"]
         super().start_member(name, command)
 
 

@@ -38,7 +38,7 @@ without_namespaces 77 "$mnt"
 stop_mount
 
 say "variables and ports"
-ends 0 "$program" serve --data "$data" --listen-client 127.0.0.1:2379
+ends 0 "$program" serve --data "$data" --listen-client 127.0.0.1:2379 --open-clients
 export CONCORDFS_ENDPOINTS=127.0.0.1:2379
 ends 0 "$program" put /key value
 fails_with "no member" isolated "$program" put /key value

@@ -3,7 +3,7 @@
 . "$(dirname "$0")/lib.sh"
 need_command "$ETCDCTL"
 pick_port
-start_mount --listen-client "127.0.0.1:$port"
+start_mount --listen-client "127.0.0.1:$port" --open-clients
 
 mode() { stat -c %a "$mnt/$1"; }
 

@@ -64,7 +64,7 @@ mount_lacks SHA384 --listen-client 127.0.0.1:2379 --auth-token "jwt,pub-key=$wor
 mount_lacks ED25519 --listen-client 127.0.0.1:2379 --auth-token "jwt,pub-key=$work/a.pub,sign-method=EdDSA"
 
 say "commands and client mounts"
-start_source --listen-client 127.0.0.1:2379
+start_source --listen-client 127.0.0.1:2379 --open-clients
 concordfs snapshot save backup >/dev/null
 "$program" host invite ci --publish --prefix /app/ --data "$mnt" >credential 2>/dev/null
 for algorithm in all ED25519; do
@@ -89,7 +89,7 @@ ends 0 "$program" put --endpoints 127.0.0.1:2379 --user root:pw /key 1
 stop_mount
 # When the module is preloaded, it replaces crypt_r by one that always fails, like a crypt(3) without bcrypt.
 MOUNT_ENV="LD_PRELOAD=$module ASAN_OPTIONS=verify_asan_link_order=0"
-start_source --listen-client 127.0.0.1:2379
+start_source --listen-client 127.0.0.1:2379 --open-clients
 refused "has no bcrypt" get --endpoints 127.0.0.1:2379 --user root:pw /key
 stop_mount
 

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 pick_port
 
-start_mount --listen-client "127.0.0.1:$port"
+start_mount --listen-client "127.0.0.1:$port" --open-clients
 silent "changes are seen" "$(compiled seen)" "$port" "$mnt" 2000
 stop_mount
 start_mount                                     # the address is stored

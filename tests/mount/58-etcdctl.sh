@@ -6,7 +6,7 @@
 need_command "$ETCDCTL"
 pick_port
 value() { ctl get --print-value-only -- "$1"; }
-start_mount --listen-client "127.0.0.1:$port"
+start_mount --listen-client "127.0.0.1:$port" --open-clients
 
 # Both ways, with names that are hard on quoting, and with metadata, which are keys of the filesystem.
 newline=$(printf 'a\nb')

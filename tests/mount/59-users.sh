@@ -6,7 +6,7 @@
 need_command "$ETCDCTL"
 pick_port
 asks() { "$(compiled asks)" "$port" "$@"; }
-start_mount --listen-client "127.0.0.1:$port" --bcrypt-cost 4
+start_mount --listen-client "127.0.0.1:$port" --open-clients --bcrypt-cost 4
 
 # Who owns a file, and its mode.
 attributes() { stat -c '%u %a' "$mnt/$1"; }

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 need_command "$ETCDCTL"
 pick_port
-start_mount --listen-client "127.0.0.1:$port"
+start_mount --listen-client "127.0.0.1:$port" --open-clients
 says() { grep -qF -- "$1" "$work/err" || wrong "no \"$1\" in: $(cat "$work/err")"; }
 
 mkdir -m 750 "$mnt/tree"
@@ -67,7 +67,7 @@ ends 1 "$program" snapshot status "$work/tree/1"
 says "not a backup of concordfs"
 
 ends 0 "$program" snapshot restore --data "$data" "$work/backup"
-start_mount --listen-client "127.0.0.1:$port"
+start_mount --listen-client "127.0.0.1:$port" --open-clients
 same "$work/tree" "$mnt/tree" "the restored tree"
 is "the keys of one txn" "$(cat "$mnt/right")" "$(cat "$mnt/left")"
 is "the restored history" "$(cat "$mnt/.snapshot/$old/tree/file")" old

@@ -15,7 +15,7 @@ echo 'hosts: files' >"$work/nsswitch"
 : >"$work/hosts"
 mount --bind "$work/nsswitch" /etc/nsswitch.conf
 mount --bind "$work/hosts" /etc/hosts
-common=data=$data,listen=me.test:2380,listen_client=192.0.2.1:2379
+common=data=$data,listen=me.test:2380,listen_client=192.0.2.1:2379,open_clients
 echo "concordfs:/ $mnt concordfs $common,user,relatime,nodiratime,sync,nofail,_netdev,x-systemd.automount 0 0" >"$work/fstab"
 # shellcheck disable=SC2317
 from_fstab() { mount -n -T "$work/fstab" "$@"; }

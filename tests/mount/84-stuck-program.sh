@@ -7,7 +7,7 @@ need_command pgrep
 
 # The mount will be stopped, so the sync clients have another member.
 pick_port
-"$program" serve --data "$work/source" --listen-client "127.0.0.1:$port" 2>/dev/null
+"$program" serve --data "$work/source" --listen-client "127.0.0.1:$port" --open-clients 2>/dev/null
 stop_all() {
     [ -z "$daemon" ] || kill_mount
     for name in client source; do "$program" stop --data "$work/$name" || :; done

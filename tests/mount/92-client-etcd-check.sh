@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/client.sh"
 web=$work/web own=$work/disk/data
-start_source --listen-client 127.0.0.1:2379
+start_source --listen-client 127.0.0.1:2379 --open-clients
 put() { concordfs put "/app/$1" "$2" >"$work/out"; }
 shows() { [ "$(cat "$web/conf")" = "$1" ]; }
 has_field() { field "$web" "$1" | grep -q "$2"; }

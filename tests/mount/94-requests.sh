@@ -24,6 +24,7 @@ mount_client "$work/web" --join "$invitation"
 caught_up "$work/web"
 count client "$work/web" "$work/web"
 
+ends 0 concordfs member add second 127.0.0.1:2381
 mount_client "$work/second" --data "$work/second.data" --name second --listen 127.0.0.1:2381 \
     --join 127.0.0.1:2380
 count follower "$work/second/app" "$work/second"

@@ -34,7 +34,7 @@ class World:
     def start_server(self) -> None:
         """Starts the member a on the far host. It also stands in for etcd."""
         self.far.run(f"serve --data a --name a --listen [::]:{PEER_PORT} --advertise {NAME}:{PEER_PORT} "
-                     f"--listen-client [::]:{CLIENT_PORT} --listen-hosts [::]:{HOSTS_PORT} "
+                     f"--listen-client [::]:{CLIENT_PORT} --open-clients --listen-hosts [::]:{HOSTS_PORT} "
                      f"--advertise-hosts {self.endpoints(HOSTS_PORT)}")
         self.save("one")
 

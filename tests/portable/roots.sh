@@ -194,7 +194,7 @@ dnsmasq --keep-in-foreground --conf-file=/dev/null --pid-file= --no-resolv --no-
 until_true "the DNS server listens" grep -q ':0035 ' /proc/net/udp
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=a -keyout "$work/key" -out "$work/ca.pem" \
     -addext subjectAltName=DNS:a.fleet.test,DNS:a,DNS:listed.test 2>/dev/null
-serve a --listen-hosts 127.0.0.1:2382 --advertise-hosts a.fleet.test:2382 --listen-client 127.0.0.1:2379 \
+serve a --listen-hosts 127.0.0.1:2382 --advertise-hosts a.fleet.test:2382 --listen-client 127.0.0.1:2379 --open-clients \
     --cert "$work/ca.pem" --key "$work/key" || die "the member does not start"
 
 for system in "$@"; do

@@ -18,7 +18,7 @@ end_process() { # pid
 } 2>/dev/null
 
 equals_source() { # name: starts that member, and compares it with $work/wanted
-    serve "$1" --listen-client "${at[$1]}"
+    serve "$1" --listen-client "${at[$1]}" --open-clients
     client dump "${at[$1]}" >"$work/got"
     is "differences of $1" "$(diff "$work/wanted" "$work/got" | head -4 | cut -c 1-200)" ""
 }
@@ -102,7 +102,7 @@ check_authentication() {
         --user alice:secret
     holds "the report" "$(from import --data "$(data guarded)" --name guarded --user root:secret)" \
         "users: 2, roles: 2, authentication: required"
-    serve guarded --listen-client "${at[guarded]}"
+    serve guarded --listen-client "${at[guarded]}" --open-clients
     refused "user name is empty" get "${to[@]}" /app/key
     for password in secret '*' ''; do
         refused "authentication failed" get "${to[@]}" --user alice --password "$password" /app/key

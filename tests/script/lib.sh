@@ -9,6 +9,7 @@
 #
 #   pick_ports NAME..       ${at[NAME]} is an address that nobody listens on
 #   serve NAME OPTION..     a member in the background;  c COMMAND..  the program
+#   join_at NAME MEMBER OPTION..  likewise, at ${at[NAME]}, with an invitation from MEMBER
 #   on_a, on_member COMMAND..  the program, with the data folder of member a
 #   pid_of, voters, leader NAME;  log_has, status_has, get_is, first_is  conditions for until_true
 #   fails STATUS TEXT COMMAND..  the program ends with that status, and prints the text
@@ -54,6 +55,9 @@ serve() { # name, options: in the background
     local name=$1
     shift
     c serve --data "$(data "$name")" --name "$name" "$@"
+}
+join_at() { # NAME MEMBER OPTION..
+    c member invite --data "$(data "$2")" | serve "$1" --listen "${at[$1]}" --join - "${@:3}"
 }
 voters() { c member list --data "$work/$1" | grep -c ' voter'; }
 leader() { c member list --data "$work/$1" | awk '/ leader/ { print $2 }'; }

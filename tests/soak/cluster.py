@@ -20,7 +20,7 @@ class Member(Daemon):
         peers = ",".join(f"{peer}=127.0.0.1:{PEER_PORT + i}" for i, peer in enumerate(NAMES))
         super().__init__(
             world, name, "mount", "--cluster", peers, "--listen-client", self.endpoint,
-            "--listen-hosts", f"127.0.0.1:{HOSTS_PORT + index}",
+            "--open-clients", "--listen-hosts", f"127.0.0.1:{HOSTS_PORT + index}",
             "--cert", self.certificate, "--key", self.key,
             "--peer-cert", self.certificate, "--peer-key", self.key, "--peer-ca", "ca.crt")
 

@@ -133,7 +133,8 @@ class FleetLoad:
             host.stop()
         wait_until(f"{host.name} is absent", lambda: not entries()[0]["connected"])
         if departure in ("forget", "revoke"):
-            self.admin.concordfs("host", departure, host.name)
+            options = ["--keep-invitation"] * (departure == "revoke")
+            self.admin.concordfs("host", departure, host.name, *options)
             expect(f"the entries of {host.name}", entries(), [])
         self._discard(host)
 

@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include <unistd.h>
+#include "cluster/platform/textfile.h"
 #include "cluster/start/start.h"
 #include "proto/base/mem.h"
 #include "tests/sim/door/sim_disk.h"
@@ -126,6 +127,49 @@ static void what_clients_need_is_kept(void **state)
     refuse((struct start_options){.listen_client = "h:0"}, "port 0");
     free(options);
     free(whole);
+}
+
+static enum open_clients open_clients_after(struct start_options options)
+{
+    decide(options);
+    assert_ok(start_keep(&start, &folder, NULL));
+    decide((struct start_options){0});
+    return start.open_clients;
+}
+
+static void open_clients_stays_until_it_is_denied(void **state)
+{
+    const struct start_options port = {.listen_client = "h:1"};
+    (void)state;
+    refuse((struct start_options){.open_clients = "yes"}, "needs --listen-client");
+    refuse((struct start_options){.listen_client = "h:1", .open_clients = "false"}, "neither yes nor no");
+    decide(port);
+    become_member(1, "x");
+    assert_int_equal(open_clients_after(port), OPEN_CLIENTS_NO);
+    assert_int_equal(open_clients_after((struct start_options){.open_clients = "yes"}), OPEN_CLIENTS_YES);
+    assert_int_equal(open_clients_after(port), OPEN_CLIENTS_YES);
+    assert_int_equal(open_clients_after((struct start_options){.listen_client = "none"}), OPEN_CLIENTS_YES);
+    assert_int_equal(open_clients_after((struct start_options){.open_clients = "no"}), OPEN_CLIENTS_NO);
+    assert_int_equal(open_clients_after(port), OPEN_CLIENTS_NO);
+}
+
+static void store_options(const char *text)
+{
+    assert_ok(textfile_write(folder.disk, "options", bytes_of_text(text), NULL));
+}
+
+static void only_an_old_port_without_certificates_may_be_migrated(void **state)
+{
+    (void)state;
+    decide((struct start_options){0});
+    become_member(1, "x");
+    store_options("concordfs options\nlisten-client h:1\n");
+    assert_int_equal(open_clients_after((struct start_options){.listen_client = "h:1"}), OPEN_CLIENTS_AS_BEFORE);
+    assert_int_equal(open_clients_after((struct start_options){.open_clients = "no"}), OPEN_CLIENTS_NO);
+    store_options("concordfs options\n");
+    assert_int_equal(open_clients_after((struct start_options){.listen_client = "h:1"}), OPEN_CLIENTS_NO);
+    store_options("concordfs options\nlisten-client h:1\ncert /c\nkey /k\nclient-ca /ca\n");
+    assert_int_equal(open_clients_after((struct start_options){.client_authority = "none"}), OPEN_CLIENTS_NO);
 }
 
 static void keep_peer_files(const char *path, const char *resolved, const char *link)
@@ -276,6 +320,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         IN_FOLDER(alone), IN_FOLDER(one_of_the_first), IN_FOLDER(what_clients_need_is_kept),
+        IN_FOLDER(open_clients_stays_until_it_is_denied),
+        IN_FOLDER(only_an_old_port_without_certificates_may_be_migrated),
         IN_FOLDER(alone), IN_FOLDER(one_of_the_first), IN_FOLDER(links_to_certificates_are_kept),
         IN_FOLDER(a_list_of_one_is_a_cluster_of_its_own),
         IN_FOLDER(a_joiner_asks_for_the_same_again),
