@@ -73,6 +73,7 @@ static void on_first_answer(struct kv_request *request, enum err_code code)
         kv_submit(member_kv(serve->member), request);   /* its state is still arriving */
         return;
     }
+    member_report_client_port(serve->member);
     char *line = mem_xformat("serving, data in \"%s\"%s", serve->daemon.data->name,
                              code == ERR_OK ? "" : " (without a quorum yet)");
     say(serve, code == ERR_OK ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);

@@ -50,6 +50,9 @@ struct uv_loop_s *member_loop(struct member *member);
 struct event_loop *member_events(struct member *member);
 /* It has joined and has not caught up yet: what it is asked waits for a state that is on its way. */
 bool member_is_behind(const struct member *member);
+/* Logs whom the port for etcd's clients admits. Call it once the member has caught up: until then,
+ * it may not know that authentication is enabled. */
+void member_report_client_port(struct member *member);
 /* See arrival_warning. */
 const char *member_warning(struct member *member);
 /* Adds the lines that the node does not know to a status: "no address", and those of expiry_monitor.h. */

@@ -240,9 +240,11 @@ static void write_more_metrics(void *context, struct buf *ret)
 static void say_warning(void *context, const char *line) { loop_say(context, LOG_LEVEL_WARNING, line); }
 
 /* A closed port is also reported to the terminal of the start, because its clients will fail. */
-static void report_client_port(struct member *member)
+void member_report_client_port(struct member *member)
 {
     const struct start *start = &member->opening.start;
+    if (!start->listen_client[0])
+        return;
     enum kv_client_access access =
         store_is_guarded(node_store(member->node)) ? KV_CLIENTS_USERS : start_client_access(start);
     const char *encryption = start->certificate[0]        ? ", encrypted"
@@ -286,10 +288,8 @@ static enum err_code open_clients(struct member *member, struct err *err)
     snprintf(line, sizeof line, "listening for hosts on %s", start->listen_hosts);
     if (start->listen_hosts[0])
         loop_say(member, LOG_LEVEL_NOTICE, line);
-    if (!start->listen_client[0])
-        return ERR_OK;
-    report_client_port(member);
-    if (start->client_authority[0] && !store_hides_client_keys(node_store(member->node)))
+    if (start_client_access(start) == KV_CLIENTS_CERTIFIED &&
+        !store_hides_client_keys(node_store(member->node)))
         loop_say(member, LOG_LEVEL_WARNING, STATUS_EXPOSED);
     return ERR_OK;
 }

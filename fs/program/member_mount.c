@@ -84,11 +84,13 @@ static void on_first_response(struct kv_request *request, enum err_code code)
     struct member_mount *self = container_of(request, struct member_mount, first);
     if (code == ERR_CLOSING)
         return; /* it ends before it has served */
-    if (code != ERR_OK && member_is_behind(self->member) && !self->mount.is_stopping)
+    if (code != ERR_OK && member_is_behind(self->member) && !self->mount.is_stopping) {
         kv_submit(member_kv(self->member), request); /* its state is still arriving */
-    else
-        mount_serve(&self->mount, code == ERR_OK ? NULL : " (without a quorum yet)",
-                    member_warning(self->member));
+        return;
+    }
+    member_report_client_port(self->member);
+    mount_serve(&self->mount, code == ERR_OK ? NULL : " (without a quorum yet)",
+                member_warning(self->member));
 }
 
 /* Submits the request whose response lets the mount serve. Normally it is a read barrier, which
