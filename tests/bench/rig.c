@@ -152,8 +152,8 @@ struct rig *rig_open(const char *folder, const char *netns)
     rig->netns = netns;
     for (size_t i = 0; i < PROCESSES; i++)
         init_place(rig, i);
-    rig->cluster = mem_xformat("a=%s,b=%s,c=%s", rig_address(rig, 0), rig_address(rig, 1),
-                               rig_address(rig, 2));
+    rig->cluster = mem_xformat("a=%s,b=%s,c=%s", rig->places[0].address,
+                               rig->places[1].address, rig->places[2].address);
     start(rig, FLOOR, &(struct start_options){0});
     for (size_t i = 0; i < RIG_VOTERS; i++)
         rig_start(rig, i);
@@ -188,7 +188,6 @@ void rig_close(struct rig *rig)
 
 /* ---- members ---- */
 
-const char *rig_address(const struct rig *rig, size_t place) { return rig->places[place].address; }
 const char *rig_data_path(const struct rig *rig, size_t place) { return rig->places[place].data_path; }
 struct rig_shared *rig_shared(struct rig *rig, size_t place) { return rig->places[place].shared; }
 size_t rig_other(size_t place) { return (place + 1) % RIG_VOTERS; }

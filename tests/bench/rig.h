@@ -57,8 +57,6 @@ void rig_close(struct rig *rig);
 
 /* ---- members, by their place: 0 is "a" ---- */
 
-/* Where others can join: HOST:PORT. */
-const char *rig_address(const struct rig *rig, size_t place);
 const char *rig_data_path(const struct rig *rig, size_t place);
 struct rig_shared *rig_shared(struct rig *rig, size_t place);
 void rig_status(struct rig *rig, size_t place, struct rig_status *ret);
