@@ -60,7 +60,7 @@ bool fleet_name_copy(struct bytes name, char ret[FLEET_NAME_SIZE]) MUST_USE;
 enum fleet_stop {
     FLEET_STOP_NONE, /* it runs, or has vanished */
     FLEET_STOP_CLEAN,
-    FLEET_STOP_GOODBYE, /* cleanly, and no wait expects it */
+    FLEET_STOP_GOODBYE, /* as CLEAN; only releases up to 1.2 store it */
 };
 
 /* What a host says that it is. These numbers are sent and stored. */

@@ -33,7 +33,7 @@ struct presence {
     /* roster_view_host sets these, since they depend on the host's record. */
     enum fleet_stop stop; /* whether it has stopped cleanly */
     bool is_one_shot;     /* it runs "sync --once" */
-    bool has_left;        /* no wait expects it: it is one-shot, or stop is FLEET_STOP_GOODBYE */
+    bool has_left;        /* no wait expects it: it is one-shot, or ephemeral and has stopped */
 };
 
 /* The last change of a host's prefix that the host must have. */

@@ -114,7 +114,7 @@ void connection_tick(struct daemon *daemon)
         dial(daemon);
     /* No rollout waits for a client with --once, so the checks treat it like one that has left. */
     if (daemon->link == LINK_UP && daemon->process.host.options.is_once)
-        promises_note_goodbye(daemon->machine);
+        promises_note_once(daemon->machine);
 }
 
 /* ---- the feed ---- */

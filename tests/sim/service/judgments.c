@@ -71,14 +71,14 @@ void judge_passed_step(struct site *site, const struct attempt *attempt)
                      "P1: a change that harms all its hosts has passed a step");
 }
 
-/* Returns true for an enrolled host that is not connected, and has not said goodbye since its last
- * contact. A host that is just enrolling does not count, because the leader may not know of it
+/* Returns true for an enrolled host that is not connected, and whose last contact was not with
+ * --once. A host that is just enrolling does not count, because the leader may not know of it
  * yet. */
 static bool has_vanished(const struct machine *machine)
 {
     bool is_new = !machine->contact_ms && machine->site->now_ms - machine->boot_ms <= SECONDS(1);
     return machine->state != MACHINE_UNENROLLED && machine->connected_ms == NEVER && !is_new &&
-           history_of(machine)->goodbye_ms < later(machine->contact_ms, 1);
+           history_of(machine)->once_ms < later(machine->contact_ms, 1);
 }
 
 static void check_no_effect(struct site *site, const struct attempt *attempt)

@@ -152,8 +152,6 @@ void machine_note_exit(struct machine *machine)
 {
     if (machine->connected_ms == NEVER) /* no member learns that it was clean */
         promises_note_accident(machine);
-    else if (machine->kind != CLIENT_MOUNT)
-        promises_note_goodbye(machine);
 }
 
 void machine_shut_down(struct machine *machine, bool is_clean, int64_t duration_ms)

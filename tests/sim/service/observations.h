@@ -46,7 +46,7 @@ struct host_history {
     struct files applied;          /* on which its last probe has passed */
     bool may_be_lost; /* it was in an unconfirmed attempt, and has not recovered since */
     /* The last time of each event or state. */
-    int64_t reloaded_ms, passed_ms, accident_ms, earlier_accident_ms, unfit_ms, goodbye_ms;
+    int64_t reloaded_ms, passed_ms, accident_ms, earlier_accident_ms, unfit_ms, once_ms;
     int64_t unsound_ms; /* like unfit_ms, but being starved does not count */
 };
 

@@ -340,7 +340,7 @@ static void read_rollout(struct site *site, bool ret[MACHINES_MAX])
 
 /* Makes a confirmed version harmless if it starves, halts or cuts off hosts, as an operator would
  * repair that by hand. Such a version can be confirmed legitimately: if the hosts that it cuts off
- * are absent and another host has succeeded, if they have said goodbye (check_no_effect), or if a
+ * are absent and another host has succeeded, if they run with --once (check_no_effect), or if a
  * firewall spares the first step. No correction could reach those hosts. */
 static void lift_lockouts(struct site *site)
 {
@@ -544,9 +544,9 @@ void promises_note_halt(struct machine *machine)
         attempt->has_halted_host = true;
 }
 
-void promises_note_goodbye(struct machine *machine)
+void promises_note_once(struct machine *machine)
 {
-    history_of(machine)->goodbye_ms = machine->site->now_ms;
+    history_of(machine)->once_ms = machine->site->now_ms;
 }
 
 void promises_note_retry(struct site *site)

@@ -284,7 +284,7 @@ void promises_note_passed_probe(struct machine *machine);
 void promises_note_sync_end(struct machine *machine, bool is_once, bool has_succeeded);
 /* machine has crashed, was cut off, or has got a defect. */
 void promises_note_accident(struct machine *machine);
-void promises_note_goodbye(struct machine *machine);
+void promises_note_once(struct machine *machine);
 void promises_note_retry(struct site *site);
 /* The change that machine has loaded is about to shut it down. */
 void promises_note_halt(struct machine *machine);

@@ -27,7 +27,7 @@ static void a_clean_stop_is_stored_until_the_host_returns(void **state)
     leave(join(3, hello(2)), true);
     assert_stored(1, FLEET_STOP_CLEAN);
     assert_stored(2, FLEET_STOP_NONE);
-    assert_stored(3, FLEET_STOP_GOODBYE);
+    assert_stored(3, FLEET_STOP_CLEAN);
     (void)join(1, hello(1));
     assert_stored(1, FLEET_STOP_NONE);
 }
