@@ -262,7 +262,9 @@ SHORT_TESTS = \
 	tests/script/publish-departed \
 	tests/script/publish-modes \
 	tests/script/publish-nginx \
+	tests/script/publish-parts \
 	tests/script/publish-rules \
+	tests/script/publish-safeguards \
 	tests/script/raft-conformance.sh \
 	tests/script/raft-scenarios.sh \
 	tests/script/refusals \

@@ -83,6 +83,7 @@ class Play:
         paths = sorted(commit.files.keys() | self.commit.files.keys())
         changes = {path: commit.files.get(path) for path in paths if commit.files.get(path) != self.commit.files.get(path)}
         self.story.append(f"    publish {' '.join(options)} {changes}\n    rules {commit.rules}")
+        options += ("--delete-folders", "--force-rules")  # a random commit may replace all folders, or change a new seed
         return int(json.loads(self.member.run("publish", source, "/app", "--preserve", "--json", *options, status=status).stdout)["revision"])
 
     def settle(self) -> None:

@@ -150,8 +150,8 @@ class Host:
         if self.subject == "program":
             if rules:
                 (self.source / ".concordfs-sync").write_text(rules)
-            subprocess.run([self.program, "publish", "--preserve", "--force", "--data", self.work / "a",
-                            self.source, "/app/"],
+            subprocess.run([self.program, "publish", "--preserve", "--force", "--delete-folders",
+                            "--force-rules", "--data", self.work / "a", self.source, "/app/"],
                            check=True, stdout=subprocess.DEVNULL)
 
     def restore(self, *arguments: str) -> None:

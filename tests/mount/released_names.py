@@ -114,6 +114,7 @@ JSON_PLACES: dict[str, list[str]] = {
     "http.c health_answer": ["/health "],
     "log_printer.c": ["log "],
     "pack_jansson.c": [],
+    "publish_wait.c": ["publish "],
     "report_jansson.c member_of": ["member list ", "status members[]."],
     "report_jansson.c report_print_status": ["status "],
     "staged_files.c": FILES,

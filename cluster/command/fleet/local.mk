@@ -11,6 +11,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/cmd_publish.c \
 	cluster/command/fleet/cmd_rollout.c \
 	cluster/command/fleet/cmd_wait.c \
+	cluster/command/fleet/git_ignored.c cluster/command/fleet/git_ignored.h \
 	cluster/command/fleet/host_list.c cluster/command/fleet/host_list.h \
 	cluster/command/fleet/host_local.c cluster/command/fleet/host_local.h \
 	cluster/command/fleet/host_publishers.c cluster/command/fleet/host_publishers.h \
@@ -22,6 +23,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/publish_policy.c cluster/command/fleet/publish_policy.h \
 	cluster/command/fleet/publish_rollback.c cluster/command/fleet/publish_rollback.h \
 	cluster/command/fleet/publish_rules.c cluster/command/fleet/publish_rules.h \
+	cluster/command/fleet/publish_safeguards.c cluster/command/fleet/publish_safeguards.h \
 	cluster/command/fleet/publish_successors.c cluster/command/fleet/publish_successors.h \
 	cluster/command/fleet/publish_upload.c cluster/command/fleet/publish_upload.h \
 	cluster/command/fleet/publish_wait.c cluster/command/fleet/publish_wait.h \

@@ -16,12 +16,11 @@ static enum err_code check_coverage(struct invocation *invocation, struct publis
                                     const struct change_list *changes, bool rolls_back,
                                     struct err *err)
 {
-    struct rollout_list list = {0};
     size_t covered = 0;
-    enum err_code code = rollout_list_read(&invocation->client, &list, err);
+    publish_policy_release(policy);
+    enum err_code code = rollout_list_read(&invocation->client, &policy->list, err);
     for (size_t i = 0; i < changes->count; i++)
-        covered += is_covered(&list, changes->items[i].difference.key);
-    rollout_list_release(&list);
+        covered += is_covered(&policy->list, changes->items[i].difference.key);
     policy->is_staged = covered > 0;
     if (!code && rolls_back && covered && covered < changes->count)
         return err_set(err, ERR_INVALID,
@@ -112,4 +111,10 @@ enum err_code publish_policy_change(struct invocation *invocation,
         remove_policy(invocation, buf_bytes(&folder));
     buf_release(&folder);
     return code;
+}
+
+void publish_policy_release(struct publish_policy *policy)
+{
+    rollout_list_release(&policy->list);
+    policy->list = (struct rollout_list){0};
 }

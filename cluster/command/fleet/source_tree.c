@@ -147,13 +147,35 @@ static int by_path(const void *left, const void *right)
                   ((const struct source_entry *)right)->path);
 }
 
-static const struct source_entry *find_entry(const struct source_tree *tree, struct bytes path)
+const struct source_entry *source_tree_find(const struct source_tree *tree, struct bytes path)
 {
     char *text = bytes_to_text(path);
     const struct source_entry *found = bsearch(&(struct source_entry){.path = text}, tree->entries,
                                                tree->count, sizeof *tree->entries, by_path);
     free(text);
     return found;
+}
+
+bool source_tree_is_closed(const struct source_tree *tree, const struct source_entry *file)
+{
+    bool is_closed = !(file->status.st_mode & S_IROTH);
+    for (size_t i = file->parent; i && !is_closed; i = tree->entries[i].parent)
+        is_closed = !(tree->entries[i].status.st_mode & S_IXOTH);
+    return is_closed;
+}
+
+/* The root may be older than its files, as the workspace of a pipeline is. But a single closed file
+ * in an open root is no sign of a umask. */
+bool source_tree_is_closed_by_umask(const struct source_tree *tree)
+{
+    size_t closed = 0;
+    for (size_t i = 0; i < tree->count; i++) {
+        mode_t mode = tree->entries[i].status.st_mode;
+        if (i && !S_ISLNK(mode) && (mode & S_IROTH))
+            return false;
+        closed += !(mode & S_IROTH);
+    }
+    return closed > 1;
 }
 
 /* Returns the path of the folder that contains path. */
@@ -168,7 +190,7 @@ static void sort_entries(struct source_tree *tree)
     qsort(tree->entries, tree->count, sizeof *tree->entries, by_path);
     for (size_t i = 1; i < tree->count; i++) {
         const struct source_entry *parent =
-            find_entry(tree, folder_of(bytes_of_text(tree->entries[i].path)));
+            source_tree_find(tree, folder_of(bytes_of_text(tree->entries[i].path)));
         CHECK(parent && parent < &tree->entries[i]);
         tree->entries[i].parent = (size_t)(parent - tree->entries);
     }
@@ -246,7 +268,7 @@ void source_tree_release(struct source_tree *tree)
 static char *read_target(void *context, const char *path)
 {
     const struct source_tree *tree = context;
-    const struct source_entry *entry = find_entry(tree, bytes_of_text(path));
+    const struct source_entry *entry = source_tree_find(tree, bytes_of_text(path));
     if (!entry || !S_ISLNK(entry->status.st_mode))
         return NULL;
     char *full = full_path(tree, path), *target = mem_xzalloc(PATH_MAX + 1);

@@ -36,6 +36,13 @@ enum err_code source_tree_scan(struct source_tree *tree, struct err *err) MUST_U
 enum err_code source_tree_verify(const struct source_tree *tree, struct err *err) MUST_USE;
 void source_tree_release(struct source_tree *tree);
 
+/* Returns the entry with this relative path, or NULL. */
+const struct source_entry *source_tree_find(const struct source_tree *tree, struct bytes path);
+/* Returns true if not all users can read file, or enter the folders between it and the root. The
+ * root does not count, because it is often a private temporary folder. */
+bool source_tree_is_closed(const struct source_tree *tree, const struct source_entry *file);
+/* Returns true if nothing below the root is readable by all users. */
+bool source_tree_is_closed_by_umask(const struct source_tree *tree);
 /* Returns true if a link is absolute or passes above the root, also by way of other links. Its copy
  * would then lead to something that is not copied. */
 bool source_tree_link_leads_out(const struct source_tree *tree, const struct source_entry *link);

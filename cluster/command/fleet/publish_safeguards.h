@@ -1,0 +1,38 @@
+/* Refuses a plan that is valid, but would probably do harm that its user has not meant:
+ *
+ *   - DIR looks like the parent of the intended folder. A subfolder goes, and either no file of DIR
+ *     stays, or several and most of its subfolders go.
+ *   - It adds files that git ignores.
+ *   - It writes a file that all users can reach and read in the cluster, but not in the source.
+ *
+ *     publish_safeguards_examine;  a dry run prints the differences;  publish_safeguards_print
+ */
+#ifndef CLUSTER_COMMAND_FLEET_PUBLISH_SAFEGUARDS_H
+#define CLUSTER_COMMAND_FLEET_PUBLISH_SAFEGUARDS_H
+
+#include "cluster/command/fleet/publish_plan.h"
+
+/* Fill in the first two fields, and zero the others. */
+struct publish_safeguards {
+    bool deletes_folders;       /* --delete-folders */
+    struct exclusions admitted; /* --ignored */
+
+    /* private */
+    const struct publish_plan *plan;
+    struct buf refusals; /* lines of text */
+    bool *ignored;       /* for each entry of the source */
+    bool has_warned;
+};
+
+/* Returns true if plan may be applied. A second call replaces the result, and plan is borrowed
+ * until then. Warns once if git cannot tell which files it ignores. */
+bool publish_safeguards_examine(struct publish_safeguards *self, const struct publish_plan *plan);
+/* Returns true if a dry run must not print the content of a change of the plan, because many people
+ * can read a log: not all users can read it in the cluster or in the source, or git ignores it. */
+bool publish_safeguards_is_secret(const struct publish_safeguards *self,
+                                  const struct history_difference *change);
+/* Prints every reason for the refusal, with its remedy, on standard error. */
+void publish_safeguards_print(const struct publish_safeguards *self);
+void publish_safeguards_release(struct publish_safeguards *self);
+
+#endif
