@@ -1,6 +1,5 @@
 #include "cluster/command/history/path_slips.h"
 
-#include "cluster/command/history/reader.h"
 #include "cluster/command/mount_path.h"
 
 int path_slips_check(const struct invocation *invocation, char *const *paths, int count)
@@ -44,9 +43,9 @@ int path_slips_check_key(struct invocation *invocation)
         mount_path_check(&invocation->client, invocation->command, buf_bytes(&location->key), &err);
     if (code || !odd.key.size)
         return code ? cmd_fail_reading(invocation->command, code, &err) : CMD_OK;
-    code = reader_has_entries(&invocation->client, odd, &exists, &err);
+    code = client_has_entries(&invocation->client, odd, &exists, &err);
     if (code == ERR_DENIED) /* the folder is above the prefix of the credential */
-        code = reader_has_entries(&invocation->client, location->scope, &exists, &err);
+        code = client_has_entries(&invocation->client, location->scope, &exists, &err);
     if (code)
         return cmd_fail_reading(invocation->command, code, &err);
     invocation_warn(invocation, buf_bytes(&location->key),

@@ -206,14 +206,3 @@ enum err_code reader_has_existed(struct client *client, struct history_scope sco
     *ret = code == ERR_OK && (result.count || result.next);
     return code || *ret ? code : reader_exists(client, scope, result.newest, ret, err);
 }
-
-enum err_code reader_has_entries(struct client *client, struct history_scope scope, bool *ret,
-                                 struct err *err)
-{
-    struct history_result result;
-    struct history_query query = {.kind = HISTORY_DIFF, .scope = scope, .limit = 1};
-    enum err_code code = client_query_history(client, &query, &result, err);
-    if (!code)
-        *ret = result.count || result.more;
-    return code;
-}

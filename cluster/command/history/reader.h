@@ -74,9 +74,5 @@ enum err_code reader_exists(struct client *client, struct history_scope scope, k
  * is_local, it needs no quorum. */
 enum err_code reader_has_existed(struct client *client, struct history_scope scope, bool is_local,
                                  bool *ret, struct err *err) MUST_USE;
-/* Finds whether scope has anything now. Unlike reader_exists, it works with a publishing
- * credential. */
-enum err_code reader_has_entries(struct client *client, struct history_scope scope, bool *ret,
-                                 struct err *err) MUST_USE;
 
 #endif
