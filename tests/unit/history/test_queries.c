@@ -207,7 +207,7 @@ static void a_search_that_reaches_its_bound_can_be_continued(void **state)
 static void a_page_of_differences_begins_after_any_key(void **state)
 {
     static const char *const keys[] = {".a", "/a", "/d", "/d-", "/d/e", "/d/e/f", "/d/g", "/d0"};
-    static const char *const others[] = {"", "/d/", KV_SYSTEM_PREFIX, KV_DIR_PREFIX "/d", "\xff"};
+    static const char *const others[] = {"", "/d/", KV_SYSTEM_PREFIX, (KV_DIR_PREFIX "/d"), "\xff"};
     const struct history_scope scopes[] = {
         scope_of("/d"), {HISTORY_FILE, B("/d")}, {HISTORY_EVERYTHING, BYTES_EMPTY}};
     struct tree *tree = *state;
