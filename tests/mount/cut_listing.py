@@ -26,10 +26,14 @@ def make(folder: Path, names: set[str]) -> None:
         os.mkfifo(folder / name)
 
 
-def settle(top: str, mark: str) -> None:
-    """Waits until this host has all changes, without looking at a folder below top."""
-    os.mkfifo(THERE / f"{top}-{mark}")
-    while not (HERE / f"{top}-{mark}").exists():
+def revision(folder: Path) -> int:
+    mount = next(path for path in (folder, *folder.parents) if path.is_mount())
+    return int((mount / ".fs/revision").read_text())
+
+
+def settle() -> None:
+    """Waits until this host has all changes, without looking at a folder."""
+    while revision(HERE) < revision(THERE):
         time.sleep(0.01)
 
 
@@ -41,6 +45,12 @@ def exchange(top: Path) -> None:
 
 def rename(top: Path) -> None:
     (top / "current").rename(top / "previous")
+
+
+def rename_in_burst(top: Path) -> None:
+    """A host with --check takes both revisions in one jump."""
+    rename(top)
+    os.mkfifo(top / "other")
 
 
 def remove(top: Path) -> None:
@@ -66,12 +76,12 @@ def check(change: Callable[[Path], None], path: str, names: set[str], continued:
     top = f"{change.__name__}-{path.replace('/', '-')}-{len(names)}"
     make(THERE / top / path, names)
     make(THERE / top / "next", NEW)
-    settle(top, "made")
+    settle()
     fd = os.open(HERE / top / path, os.O_RDONLY)
     listing = list_folder(fd)
     first = {next(listing)}
     change(THERE / top)
-    settle(top, "changed")
+    settle()
     rest = finish(listing)
     if continued and (rest if rest == STALE else first | rest) not in continued:
         print(f"{top}: an open listing ends with {len(rest)} names, such as {sorted(rest)[:2]}")
@@ -87,4 +97,6 @@ check(exchange, "current", LONG, [LONG, STALE], [LONG, NEW, STALE])
 check(exchange, "current/below", LONG, [LONG, STALE], [LONG, STALE])
 check(exchange, "current", SHORT, [SHORT], [SHORT, NEW, STALE])
 check(rename, "current", LONG, [LONG, STALE], [LONG, STALE])
+check(rename, "current", SHORT, [SHORT], [SHORT, STALE])
+check(rename_in_burst, "current", LONG, [LONG, STALE], [LONG, STALE])
 check(remove, "current", LONG, [], [set()])
