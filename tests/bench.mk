@@ -95,3 +95,12 @@ EXTRA_DIST += tests/bench/bench_backup.sh
 .PHONY: bench-backup
 bench-backup: concordfs tests/script/many
 	@$(isolated) --network bash $(srcdir)/tests/bench/bench_backup.sh
+
+# How costs grow: "make bench-growth WORKLOADS='tree publish' SCALE=0.5". See tests/growth/README.md.
+EXTRA_DIST += tests/growth/README.md tests/growth/run tests/growth/__init__.py tests/growth/__main__.py \
+	tests/growth/commands.py tests/growth/files.py tests/growth/history.py tests/growth/hosts.py \
+	tests/growth/parts.py tests/growth/rows.py tests/growth/web.py tests/growth/world.py
+.PHONY: bench-growth
+bench-growth: concordfs tests/bench/bench_fleet
+	@GENERATOR='$(abs_top_builddir)/tests/bench/bench_fleet' $(srcdir)/tests/growth/run \
+	    --scale '$(or $(SCALE),1)' '$(or $(CONCORDFS),concordfs)' $(WORKLOADS)

@@ -133,6 +133,7 @@ SHORT_TESTS = \
 	contrib/test_mutate.sh \
 	contrib/test_tidy.sh \
 	tests/consumers/alone.sh \
+	tests/growth/check.sh \
 	tests/mount/00-ledger.sh \
 	tests/mount/01-mount.sh \
 	tests/mount/02-setup.sh \
