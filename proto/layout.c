@@ -9,11 +9,14 @@
 
 #define PAST_BIT (UINT64_C(1) << 63)
 #define KEY_ON_STACK 512
-#define DIRECTORY_SIZE 4096     /* what tools are used to: columns and sums compare with other places */
+#define DIRECTORY_SIZE 4096 /* what tools are used to: columns and sums compare with other places */
 
 /* ---- one byte of a component ---- */
 
-static size_t unit_size(uint8_t byte) { return byte == '%' || byte == 0 ? 3 : 1; }
+static size_t unit_size(uint8_t byte)
+{
+    return byte == '%' || byte == 0 ? 3 : 1;
+}
 
 static size_t unit_put(uint8_t *to, uint8_t byte)
 {
@@ -56,6 +59,8 @@ static bool is_text(struct bytes name, const char *text)
 /* Components that the kernel or the filesystem has taken for itself: their dots are escaped. */
 static bool is_reserved(struct bytes component, enum layout_place place)
 {
+    if (!component.size || component.data[0] != '.')
+        return false;
     return is_text(component, ".") || is_text(component, "..") ||
            is_text(component, LAYOUT_SNAPSHOT) ||
            (place == LAYOUT_IN_ROOT && is_text(component, LAYOUT_CONTROL));
@@ -64,7 +69,7 @@ static bool is_reserved(struct bytes component, enum layout_place place)
 static size_t encode_reserved(struct bytes component, uint8_t *to)
 {
     size_t size = 0;
-    bool all = component.size <= 2;             /* of ".." both dots */
+    bool all = component.size <= 2; /* of ".." both dots */
     for (size_t i = 0; i < component.size; i++) {
         if (component.data[i] == '.' && (i == 0 || all)) {
             memcpy(to + size, "%2E", 3);
@@ -122,7 +127,8 @@ static bool decode_partial(struct bytes name, struct layout_name *ret)
         return false;
     struct bytes body = bytes_of(name.data, name.size - 2);
     uint8_t again[NAME_SIZE_MAX];
-    if (body.size > LAYOUT_CHUNK_MAX || body.size + 3 <= LAYOUT_CHUNK_MAX || !decode_units(body, ret))
+    if (body.size > LAYOUT_CHUNK_MAX || body.size + 3 <= LAYOUT_CHUNK_MAX ||
+        !decode_units(body, ret))
         return false;
     ret->kind = LAYOUT_PARTIAL;
     size_t size = 0;
@@ -156,8 +162,8 @@ static bool decode_escaped(struct bytes name, enum layout_place place, struct la
 
 static bool can_be_name(struct bytes component, enum layout_place place)
 {
-    return place != LAYOUT_IN_PARTIAL && component.size > 0 && component.size <= NAME_SIZE_MAX && !is_reserved(component, place) &&
-           !memchr(component.data, 0, component.size);
+    return place != LAYOUT_IN_PARTIAL && component.size > 0 && component.size <= NAME_SIZE_MAX &&
+           !is_reserved(component, place) && !memchr(component.data, 0, component.size);
 }
 
 /* Whether a component is escaped: it cannot be a name, or as a name it would read as an escaped component.
@@ -265,8 +271,9 @@ bool layout_path_of_key(struct bytes prefix, struct bytes key, struct buf *ret_p
 /* A component gathered chunk by chunk while a path is read. */
 struct gathering {
     struct buf *key;
-    size_t start;                   /* of the component in key */
-    size_t bounds[KEY_SIZE_MAX / 64];   /* where its chunks ended; a chunk covers 83 raw bytes or more */
+    size_t start; /* of the component in key */
+    size_t
+        bounds[KEY_SIZE_MAX / 64]; /* where its chunks ended; a chunk covers 83 raw bytes or more */
     size_t count;
     enum layout_place first_place;
 };
@@ -308,7 +315,7 @@ bool layout_key_of_path(struct bytes prefix, struct bytes path, struct buf *ret_
         struct bytes text = bytes_of(path.data, slash ? (size_t)(slash - path.data) : path.size);
         bool whole, is_own = !slash && is_text(text, LAYOUT_OWN_VALUE);
         if (is_own && gathering.first_place == LAYOUT_IN_DIRECTORY && gathering.count == 0) {
-            ret_key->size--;                    /* the directory's own '/' */
+            ret_key->size--; /* the directory's own '/' */
             return true;
         }
         if (!gather(&gathering, text, &whole) || ret_key->size - before > KEY_SIZE_MAX ||
@@ -333,13 +340,20 @@ bool layout_key_of_path(struct bytes prefix, struct bytes path, struct buf *ret_
 mode_t layout_type_of(enum meta_type type)
 {
     switch (type) {
-    case META_SYMLINK: return S_IFLNK;
-    case META_FIFO: return S_IFIFO;
-    case META_SOCKET: return S_IFSOCK;
-    case META_CHAR_DEVICE: return S_IFCHR;
-    case META_BLOCK_DEVICE: return S_IFBLK;
-    case META_DIRECTORY: return S_IFDIR;
-    case META_FILE: break;
+    case META_SYMLINK:
+        return S_IFLNK;
+    case META_FIFO:
+        return S_IFIFO;
+    case META_SOCKET:
+        return S_IFSOCK;
+    case META_CHAR_DEVICE:
+        return S_IFCHR;
+    case META_BLOCK_DEVICE:
+        return S_IFBLK;
+    case META_DIRECTORY:
+        return S_IFDIR;
+    case META_FILE:
+        break;
     }
     return S_IFREG;
 }
@@ -385,7 +399,8 @@ static kv_time time_of_newer(kv_rev a, kv_time a_time, kv_rev b, kv_time b_time)
 /* The daemon's user is root, or has the one mount that it can see; either can read the store itself. */
 struct layout_defaults layout_defaults(const struct layout *layout, enum meta_type type)
 {
-    mode_t file_mode = layout->is_guarded && !layout->owner.opens_guarded ? 0600 : layout->file_mode;
+    mode_t file_mode =
+        layout->is_guarded && !layout->owner.opens_guarded ? 0600 : layout->file_mode;
     struct layout_defaults ret = {layout->uid, layout->gid, file_mode};
     if (type == META_DIRECTORY)
         ret.mode = layout->directory_mode;
@@ -412,7 +427,8 @@ static void replace_owner(const struct layout_owner *owner, struct stat *attr)
         attr->st_mode &= ~cleared;
 }
 
-static void set_owner(const struct layout *layout, const struct meta *meta, enum meta_type type, struct stat *attr)
+static void set_owner(const struct layout *layout, const struct meta *meta, enum meta_type type,
+                      struct stat *attr)
 {
     struct layout_defaults defaults = layout_defaults(layout, type);
     attr->st_mode |= meta->has_mode ? (meta->mode & 07777) : defaults.mode;
@@ -423,8 +439,8 @@ static void set_owner(const struct layout *layout, const struct meta *meta, enum
     attr->st_blocks = layout_blocks((uint64_t)attr->st_size);
 }
 
-static void set_times(const struct meta *meta, bool times_count, kv_time changed, kv_time any_change,
-                      struct stat *attr)
+static void set_times(const struct meta *meta, bool times_count, kv_time changed,
+                      kv_time any_change, struct stat *attr)
 {
     kv_time mtime = times_count && meta->has_mtime ? meta->mtime : changed;
     attr->st_mtim = layout_timespec(mtime);
@@ -458,10 +474,12 @@ static void file_of_value(const struct layout *layout, struct bytes directory,
     attr->st_size = name->has_value ? (off_t)name->size : 0;
     attr->st_rdev = meta->rdev;
     set_owner(layout, meta, meta->type, attr);
-    bool times_count = has_meta && meta_times_count(meta, name->meta_mod_revision, name->mod_revision);
+    bool times_count =
+        has_meta && meta_times_count(meta, name->meta_mod_revision, name->mod_revision);
     ret->origin = times_count && meta->origin ? meta->origin : name->mod_revision;
     ret->generation = times_count && meta->generation ? meta->generation : ret->origin;
-    kv_time ctime = time_of_newer(name->mod_revision, name->mod_time, ret->meta_mod_revision, name->meta_mod_time);
+    kv_time ctime = time_of_newer(name->mod_revision, name->mod_time, ret->meta_mod_revision,
+                                  name->meta_mod_time);
     if (meta->write_time && ret->meta_mod_revision == name->mod_revision)
         ctime = meta->write_time;
     set_times(meta, times_count, name->mod_time, ctime, attr);
@@ -475,7 +493,8 @@ static void file_of_directory(const struct layout *layout, struct bytes director
                               const struct kv_name *name, struct arena *arena, struct fs_file *ret)
 {
     struct meta *meta = &ret->meta;
-    bool has_record = decode_record(name->directory_record, name->directory_mod_revision, arena, meta);
+    bool has_record =
+        decode_record(name->directory_record, name->directory_mod_revision, arena, meta);
     kv_rev changed = name->change_revision;
     kv_time changed_time = name->change_time;
     if (changed == 0 && has_record) {
@@ -497,8 +516,10 @@ static void file_of_directory(const struct layout *layout, struct bytes director
     set_owner(layout, meta, META_DIRECTORY, attr);
     attr->st_blocks = 0;
     bool times_count = has_record && meta_times_count(meta, name->directory_mod_revision, changed);
-    set_times(meta, times_count, changed_time,
-              time_of_newer(changed, changed_time, ret->meta_mod_revision, name->directory_mod_time), attr);
+    set_times(
+        meta, times_count, changed_time,
+        time_of_newer(changed, changed_time, ret->meta_mod_revision, name->directory_mod_time),
+        attr);
     show_arrival(name->arrival_time, attr);
     attr->st_ino = file_id(layout, directory, name->name, name->directory_create_revision, meta);
 }
@@ -508,7 +529,8 @@ static void file_of_directory(const struct layout *layout, struct bytes director
  * number of links counts the revision too. A pin does not know when the names changed. */
 static void make_folder_past(struct fs_file *file, uint64_t live_ino, kv_rev revision)
 {
-    file->attr.st_ino = layout_past_ino(live_ino, kv_is_pin(revision) ? KV_PIN_BASE : file->change_revision);
+    file->attr.st_ino =
+        layout_past_ino(live_ino, kv_is_pin(revision) ? KV_PIN_BASE : file->change_revision);
     file->attr.st_nlink += (nlink_t)(revision & INT32_MAX / 2);
 }
 
@@ -570,8 +592,8 @@ void layout_root(const struct layout *layout, const struct kv_name *name, kv_rev
         make_folder_past(ret, 1, revision);
 }
 
-void layout_virtual(const struct layout *layout, uint64_t ino, mode_t mode, size_t size, kv_time time,
-                    struct stat *ret)
+void layout_virtual(const struct layout *layout, uint64_t ino, mode_t mode, size_t size,
+                    kv_time time, struct stat *ret)
 {
     memset(ret, 0, sizeof(*ret));
     ret->st_ino = ino;
