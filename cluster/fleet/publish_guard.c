@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/fleet/report_table.h"
+#include "proto/feed.h"
 #include "proto/pieces.h"
 #include "proto/rollout.h"
 #include "proto/status.h"
@@ -56,7 +57,23 @@ static enum err_code admit_file(struct publish_guard *guard, const struct kv_ran
     guard->access = GUARD_FILE;
     guard->main.range.keys_only = range->keys_only;
     guard->main.range.want_lists = range->want_lists;
-    return range->range_end.size ? refuse(err) : ERR_OK;
+    return ERR_OK;
+}
+
+/* Every key between two that begin with the prefix does so too. None of them is a system key,
+ * because a valid prefix ends in '/' and lies outside that range. */
+static enum err_code admit_files(struct publish_guard *guard, const struct kv_range *range,
+                                 struct err *err)
+{
+    if (!publisher_covers(guard->publisher, range->key, false) ||
+        !publisher_covers(guard->publisher, range->range_end, false))
+        return refuse(err);
+    CHECK(guard->publisher->prefix.size && feed_prefix_is_valid(guard->publisher->prefix));
+    guard->access = GUARD_FILE;
+    guard->main.range.range_end = range->range_end;
+    guard->main.range.any_total = true;
+    guard->main.range.size_max = PUBLISH_GUARD_RANGE_BYTES;
+    return ERR_OK;
 }
 
 /* A chunk has no path. It may be read if the subject, a file in the prefix, uses it at that
@@ -116,7 +133,8 @@ static enum err_code admit_range(struct publish_guard *guard, const struct socke
         return admit_locks(guard, request, err);
     if (!is_within(guard, range, FLEET_HOST_PREFIX) &&
         !is_within(guard, range, FLEET_MOUNT_PREFIX) && !is_within(guard, range, ROLLOUT_PREFIX))
-        return admit_file(guard, range, err);
+        return range->range_end.size ? admit_files(guard, range, err)
+                                     : admit_file(guard, range, err);
     struct bytes folder;
     /* The record of an unrelated folder is refused instead of filtered out, because an empty result
      * would read as "no policy". */
@@ -394,8 +412,10 @@ static void filter_range(const struct publish_guard *guard, struct kv_range_resu
         count += guard->access != GUARD_RECORDS || reduce_record(guard, &items[count]);
     }
     bool is_of_locks = guard->access == GUARD_LOCKS || guard->access == GUARD_ANY_LOCK;
-    *range = (struct kv_range_result){
-        .items = items, .count = count, .total = is_of_locks ? range->total > 0 : (int64_t)count};
+    *range = (struct kv_range_result){.items = items,
+                                      .count = count,
+                                      .more = guard->access == GUARD_FILE && range->more,
+                                      .total = is_of_locks ? range->total > 0 : (int64_t)count};
 }
 
 /* The scope of a folder also includes a file with the folder's name. That file is outside the

@@ -5,9 +5,10 @@
  * For each request, call publish_guard_admit. If the access needs the subject, submit that and call
  * publish_guard_take_subject. Then submit main, and filter its result. These requests are allowed:
  *
- *     range      a file in its prefix, or any attributes there; the chunks and locks of a file, if
- *                the request names it as the subject; whether any lock exists; the hosts, members'
- *                mounts and rollouts that overlap its prefix, without a limit
+ *     range      a file in its prefix, or any attributes there; the files between two keys that
+ *                begin with its prefix; the chunks and locks of a file, if the request names it as
+ *                the subject; whether any lock exists; the hosts, members' mounts and rollouts that
+ *                overlap its prefix, without a limit
  *     query      differences and changes in its prefix, without notes; the revision of a time
  *     status     the limits of a change, and the feature level
  *     member     the reports of those hosts and mounts
@@ -27,8 +28,11 @@
 #include "cluster/fleet/publish_protocol.h"
 #include "proto/publisher.h"
 
+/* A range of files ends with the one that reaches this size, and then has "more". */
+#define PUBLISH_GUARD_RANGE_BYTES (2 * (size_t)CLIENT_CHUNK_BYTES)
+
 enum publish_guard_access {
-    GUARD_FILE,
+    GUARD_FILE,  /* or a range of files */
     GUARD_PIECE, /* a chunk of the subject */
     GUARD_LOCKS, /* whether the subject has a lock */
     GUARD_ANY_LOCK,

@@ -17,12 +17,14 @@ static void try_guard(const struct publish_request *request, struct arena *arena
     /* Exactly the writes name the publisher's credential. */
     CHECK((guard.access == GUARD_STAGING || guard.access == GUARD_CHANGE) ==
           (guard.main.publisher.id != 0));
-    if (guard.access == GUARD_FILE)
-        CHECK(!range->range_end.size &&
-              (bytes_starts_with(range->key, publisher.prefix) ||
-               bytes_starts_with(range->key, BYTES_LITERAL(KV_META_PREFIX "/app/")) ||
-               bytes_starts_with(range->key, BYTES_LITERAL(KV_DIR_PREFIX "/app/")) ||
-               bytes_equal(range->key, BYTES_LITERAL(KV_DIR_PREFIX "/app"))));
+    if (guard.access == GUARD_FILE && range->range_end.size)
+        CHECK(bytes_starts_with(range->key, publisher.prefix) &&
+              bytes_starts_with(range->range_end, publisher.prefix) && range->size_max);
+    else if (guard.access == GUARD_FILE)
+        CHECK(bytes_starts_with(range->key, publisher.prefix) ||
+              bytes_starts_with(range->key, BYTES_LITERAL(KV_META_PREFIX "/app/")) ||
+              bytes_starts_with(range->key, BYTES_LITERAL(KV_DIR_PREFIX "/app/")) ||
+              bytes_equal(range->key, BYTES_LITERAL(KV_DIR_PREFIX "/app")));
     if (guard.access == GUARD_HISTORY)
         CHECK(publisher_covers_scope(&publisher, &guard.query.scope));
     if (guard.access == GUARD_PIECE)
