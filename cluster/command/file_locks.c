@@ -59,15 +59,18 @@ static enum err_code find_file_id(struct client *client, struct bytes key, uint6
     return code;
 }
 
-enum err_code file_locks_protect(struct client *client, struct bytes key, bool *ret,
-                                 struct err *err)
+enum err_code file_locks_protect(struct client *client, struct bytes key, const uint64_t *known_id,
+                                 bool *ret, struct err *err)
 {
     const struct bytes keys[] = {key, companion_stem(key)};
     enum err_code code = ERR_OK;
     *ret = false;
     for (size_t i = 0; i < ARRAY_COUNT(keys) && keys[i].size && !code && !*ret; i++) {
         uint64_t file_id;
-        code = find_file_id(client, keys[i], &file_id, err);
+        if (i == 0 && known_id)
+            file_id = *known_id;
+        else
+            code = find_file_id(client, keys[i], &file_id, err);
         if (!code && file_id)
             code = find_locks(client, keys[i], file_id, ret, err);
     }

@@ -11,8 +11,8 @@
 /* Finds whether any host has a lock on any file. Errors: those of client_call. */
 enum err_code file_locks_exist(struct client *client, bool *ret, struct err *err) MUST_USE;
 /* Finds whether the file at key is locked, or the file whose companion it is (proto/companion.h).
- */
-enum err_code file_locks_protect(struct client *client, struct bytes key, bool *ret,
-                                 struct err *err) MUST_USE;
+ * known_id saves requests: it is the id of the file at key, or 0 if there is none. May be NULL. */
+enum err_code file_locks_protect(struct client *client, struct bytes key, const uint64_t *known_id,
+                                 bool *ret, struct err *err) MUST_USE;
 
 #endif

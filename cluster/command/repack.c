@@ -231,7 +231,8 @@ static void wait_for_locks(time_t *granted_s)
 static enum err_code check_unlocked(struct file *file)
 {
     bool is_locked = false;
-    enum err_code code = file_locks_protect(file->client, file->item.key, &is_locked, file->err);
+    enum err_code code =
+        file_locks_protect(file->client, file->item.key, NULL, &is_locked, file->err);
     return is_locked ? err_set(file->err, ERR_BUSY, "it is locked") : code;
 }
 

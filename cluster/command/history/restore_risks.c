@@ -23,6 +23,7 @@ struct risks {
     uint64_t quota_used, quota_limit;
     uint64_t quota_available; /* 0 from an older member */
     bool has_published_locks;
+    bool may_rename; /* then "before" need not describe the file that has the key now */
     size_t count;
     struct change_list *locked; /* not NULL: locked files are collected instead of reported */
 };
@@ -61,9 +62,11 @@ static enum err_code check_locks(struct risks *risks, const struct history_diffe
     struct bytes key = difference->key, stem = companion_stem(key);
     bool is_file = difference->before.exists && difference->before.meta.type == META_FILE;
     bool is_locked = false;
+    uint64_t file_id = difference->before.exists ? difference->before.meta.file_id : 0;
     enum err_code code = ERR_OK;
     if (risks->has_published_locks)
-        code = file_locks_protect(&risks->invocation->client, key, &is_locked, risks->err);
+        code = file_locks_protect(&risks->invocation->client, key,
+                                  risks->may_rename ? NULL : &file_id, &is_locked, risks->err);
     if (is_alone && !is_locked)
         is_locked = (is_file && is_locked_in_mount(risks, key)) ||
                     (stem.size && is_locked_in_mount(risks, stem));
@@ -207,7 +210,8 @@ static enum err_code check_all_locks(struct risks *risks, bool is_alone)
 enum err_code restore_risks_print(struct invocation *invocation, const struct change_list *plan,
                                   enum history_action action, size_t *ret_count, struct err *err)
 {
-    struct risks risks = {.invocation = invocation, .plan = plan, .err = err};
+    struct risks risks = {
+        .invocation = invocation, .plan = plan, .err = err, .may_rename = action == HISTORY_UNDO};
     bool is_alone = true;
     enum err_code code = read_status(&risks, &is_alone);
     if (code == ERR_OK) {
