@@ -263,6 +263,7 @@ SHORT_TESTS = \
 	tests/script/publish-departed \
 	tests/script/publish-modes \
 	tests/script/publish-nginx \
+	tests/script/publish-pages \
 	tests/script/publish-parts \
 	tests/script/publish-rules \
 	tests/script/publish-safeguards \

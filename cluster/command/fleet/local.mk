@@ -17,6 +17,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/host_publishers.c cluster/command/fleet/host_publishers.h \
 	cluster/command/fleet/host_wait.c cluster/command/fleet/host_wait.h \
 	cluster/command/fleet/policy_text.c cluster/command/fleet/policy_text.h \
+	cluster/command/fleet/publish_content.c cluster/command/fleet/publish_content.h \
 	cluster/command/fleet/publish_limits.c cluster/command/fleet/publish_limits.h \
 	cluster/command/fleet/publish_modes.c cluster/command/fleet/publish_modes.h \
 	cluster/command/fleet/publish_plan.c cluster/command/fleet/publish_plan.h \

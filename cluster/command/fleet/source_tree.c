@@ -26,9 +26,13 @@ static char *full_path(const struct source_tree *tree, const char *path)
     return mem_xformat("%s%s%s", tree->root, size && tree->root[size - 1] != '/' ? "/" : "", path);
 }
 
-static enum err_code unreadable(const char *path, struct err *err)
+static enum err_code unreadable(const struct source_tree *tree, const char *path, struct err *err)
 {
-    return err_set(err, ERR_IO, "cannot read \"%s\": %s", path, strerror(errno));
+    const char *why = strerror(errno);
+    char *full = full_path(tree, path);
+    err_set(err, ERR_IO, "cannot read \"%s\": %s", full, why);
+    free(full);
+    return ERR_IO;
 }
 
 static enum err_code has_changed(const struct source_tree *tree, const char *path, struct err *err)
@@ -46,24 +50,37 @@ static bool is_publishable(mode_t mode)
     return S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode);
 }
 
-static int get_status(const struct source_tree *tree, const char *full, struct stat *ret)
+static int get_status(const struct source_tree *tree, int folder_fd, const char *name,
+                      struct stat *ret)
 {
-    return tree->follows_links ? stat(full, ret) : lstat(full, ret);
+    return fstatat(folder_fd, name, ret, tree->follows_links ? 0 : AT_SYMLINK_NOFOLLOW);
 }
 
 /* Explains errno after get_status has failed. */
-static enum err_code no_status(const char *full, struct err *err)
+static enum err_code no_status(const struct source_tree *tree, const char *path, struct err *err)
 {
     char target[PATH_MAX];
     int error = errno;
+    char *full = full_path(tree, path);
     bool is_broken = error == ENOENT || error == ENOTDIR || error == ELOOP;
     ssize_t size = is_broken ? readlink(full, target, sizeof target) : -1;
     errno = error;
-    if (size < 0)
-        return unreadable(full, err);
-    return err_set(err, ERR_INVALID,
-                   "the link \"%s\" leads %s (\"%.*s\"); repair it, or --exclude it", full,
-                   error == ELOOP ? "into a loop" : "to nothing", (int)size, target);
+    enum err_code code =
+        size < 0 ? unreadable(tree, path, err)
+                 : err_set(err, ERR_INVALID,
+                           "the link \"%s\" leads %s (\"%.*s\"); repair it, or --exclude it", full,
+                           error == ELOOP ? "into a loop" : "to nothing", (int)size, target);
+    free(full);
+    return code;
+}
+
+static enum err_code unpublishable(const struct source_tree *tree, const char *path,
+                                   struct err *err)
+{
+    char *full = full_path(tree, path);
+    err_set(err, ERR_INVALID, "\"%s\" is not a file, folder or symbolic link; --exclude it", full);
+    free(full);
+    return ERR_INVALID;
 }
 
 /* Fails if a link has made the folder at index its own descendant. */
@@ -86,21 +103,19 @@ static enum err_code check_no_loop(const struct source_tree *tree, size_t index,
     return ERR_OK;
 }
 
+/* Adds path, which is name in the open folder. The kernel then looks up only that name. */
 static enum err_code add_entry(struct source_tree *tree, const char *path, size_t parent,
-                               struct err *err)
+                               int folder_fd, const char *name, struct err *err)
 {
     if (path[0] && exclusions_match_path(tree->exclusions, path, false))
         return ERR_OK;
     struct stat status;
-    char *full = full_path(tree, path);
-    enum err_code code = get_status(tree, full, &status) == 0 ? ERR_OK : no_status(full, err);
-    if (!code && !is_publishable(status.st_mode))
-        code = err_set(err, ERR_INVALID,
-                       "\"%s\" is not a file, folder or symbolic link; --exclude it", full);
-    free(full);
-    if (code ||
-        (path[0] && S_ISDIR(status.st_mode) && exclusions_match_path(tree->exclusions, path, true)))
-        return code;
+    if (get_status(tree, folder_fd, name, &status) != 0)
+        return no_status(tree, path, err);
+    if (!is_publishable(status.st_mode))
+        return unpublishable(tree, path, err);
+    if (path[0] && S_ISDIR(status.st_mode) && exclusions_match_path(tree->exclusions, path, true))
+        return ERR_OK;
     if (tree->count == tree->capacity) {
         tree->capacity = tree->capacity * 2 + 16;
         tree->entries = mem_xrealloc(tree->entries, tree->capacity * sizeof *tree->entries);
@@ -114,46 +129,56 @@ static enum err_code add_entry(struct source_tree *tree, const char *path, size_
     return may_loop ? check_no_loop(tree, tree->count - 1, err) : ERR_OK;
 }
 
-static enum err_code add_children(struct source_tree *tree, size_t index, struct err *err)
-{
-    const char *folder = tree->entries[index].path;
-    char *full = full_path(tree, folder);
-    size_t before = tree->count;
-    DIR *directory = opendir(full);
-    enum err_code code = directory ? ERR_OK : unreadable(full, err);
-    while (directory && !code) {
-        errno = 0;
-        const struct dirent *child = readdir(directory);
-        if (!child) {
-            code = errno ? unreadable(full, err) : ERR_OK;
-            break;
-        }
-        if (strcmp(child->d_name, ".") == 0 || strcmp(child->d_name, "..") == 0)
-            continue;
-        char *path = mem_xformat("%s%s%s", folder, folder[0] ? "/" : "", child->d_name);
-        code = add_entry(tree, path, index, err);
-        free(path);
-    }
-    tree->entries[index].has_children = tree->count > before;
-    if (directory)
-        closedir(directory);
-    free(full);
-    return code;
-}
-
 static int by_path(const void *left, const void *right)
 {
     return strcmp(((const struct source_entry *)left)->path,
                   ((const struct source_entry *)right)->path);
 }
 
+static const struct source_entry *find(const struct source_tree *tree, const char *path)
+{
+    return bsearch(&(struct source_entry){.path = path}, tree->entries, tree->count,
+                   sizeof *tree->entries, by_path);
+}
+
 const struct source_entry *source_tree_find(const struct source_tree *tree, struct bytes path)
 {
     char *text = bytes_to_text(path);
-    const struct source_entry *found = bsearch(&(struct source_entry){.path = text}, tree->entries,
-                                               tree->count, sizeof *tree->entries, by_path);
+    const struct source_entry *found = find(tree, text);
     free(text);
     return found;
+}
+
+/* Adds what folder contains, with this index as the parent, except what known has, if not NULL. */
+static enum err_code add_children(struct source_tree *tree, const char *folder, size_t index,
+                                  const struct source_tree *known, struct err *err)
+{
+    char *full = full_path(tree, folder);
+    DIR *directory = opendir(full);
+    enum err_code code = directory ? ERR_OK : unreadable(tree, folder, err);
+    struct buf path = {0};
+    buf_append_format(&path, "%s%s", folder, folder[0] ? "/" : "");
+    size_t folder_size = path.size;
+    while (directory && !code) {
+        errno = 0;
+        const struct dirent *child = readdir(directory);
+        if (!child) {
+            code = errno ? unreadable(tree, folder, err) : ERR_OK;
+            break;
+        }
+        if (strcmp(child->d_name, ".") == 0 || strcmp(child->d_name, "..") == 0)
+            continue;
+        path.size = folder_size;
+        buf_append(&path, bytes_of(child->d_name, strlen(child->d_name) + 1));
+        if (!known || !find(known, (const char *)path.data))
+            code = add_entry(tree, (const char *)path.data, index, dirfd(directory), child->d_name,
+                             err);
+    }
+    if (directory)
+        closedir(directory);
+    buf_release(&path);
+    free(full);
+    return code;
 }
 
 bool source_tree_is_closed(const struct source_tree *tree, const struct source_entry *file)
@@ -187,21 +212,29 @@ static struct bytes folder_of(struct bytes path)
 
 static void sort_entries(struct source_tree *tree)
 {
+    const struct source_entry *parent = tree->entries;
     qsort(tree->entries, tree->count, sizeof *tree->entries, by_path);
     for (size_t i = 1; i < tree->count; i++) {
-        const struct source_entry *parent =
-            source_tree_find(tree, folder_of(bytes_of_text(tree->entries[i].path)));
+        struct bytes folder = folder_of(bytes_of_text(tree->entries[i].path));
+        if (!bytes_equal(folder, bytes_of_text(parent->path)))
+            parent = source_tree_find(tree, folder);
         CHECK(parent && parent < &tree->entries[i]);
         tree->entries[i].parent = (size_t)(parent - tree->entries);
+        tree->entries[tree->entries[i].parent].has_children = true;
     }
 }
 
 static enum err_code scan(struct source_tree *tree, struct err *err)
 {
-    enum err_code code = add_entry(tree, "", 0, err);
+    char *root = full_path(tree, "");
+    tree->root_fd = open(root, O_PATH | O_CLOEXEC);
+    enum err_code code = tree->root_fd < 0 ? no_status(tree, "", err)
+                                           : add_entry(tree, "", 0, tree->root_fd, ".", err);
+    tree->is_open = tree->root_fd >= 0;
+    free(root);
     for (size_t i = 0; i < tree->count && !code; i++)
         if (S_ISDIR(tree->entries[i].status.st_mode))
-            code = add_children(tree, i, err);
+            code = add_children(tree, tree->entries[i].path, i, NULL, err);
     if (!code)
         sort_entries(tree);
     return code;
@@ -240,24 +273,44 @@ static bool is_same(const struct stat *left, const struct stat *right)
             left->st_ctim.tv_nsec == right->st_ctim.tv_nsec);
 }
 
-enum err_code source_tree_verify(const struct source_tree *tree, struct err *err)
+/* Reads go through root_fd, and would not notice that another folder has taken its path. */
+static bool has_same_root(const struct source_tree *tree)
 {
-    struct source_tree again = {
+    struct stat named, opened;
+    return stat(tree->root, &named) == 0 && fstat(tree->root_fd, &opened) == 0 &&
+           named.st_dev == opened.st_dev && named.st_ino == opened.st_ino;
+}
+
+static bool is_as_scanned(const struct source_tree *tree, const struct source_entry *entry)
+{
+    struct stat status;
+    return get_status(tree, tree->root_fd, entry->path[0] ? entry->path : ".", &status) == 0 &&
+           is_same(&entry->status, &status);
+}
+
+enum err_code source_tree_verify(const struct source_tree *tree, const bool *is_verified,
+                                 struct err *err)
+{
+    struct source_tree added = {
         .root = tree->root, .exclusions = tree->exclusions, .follows_links = tree->follows_links};
-    enum err_code code = scan(&again, err);
-    for (size_t i = 0; !code && (i < tree->count || i < again.count); i++) {
-        int order = i == tree->count   ? 1
-                    : i == again.count ? -1
-                                       : by_path(&tree->entries[i], &again.entries[i]);
-        if (order || !is_same(&tree->entries[i].status, &again.entries[i].status))
-            code = has_changed(tree, (order > 0 ? &again : tree)->entries[i].path, err);
+    enum err_code code = has_same_root(tree) ? ERR_OK : has_changed(tree, "", err);
+    for (size_t i = 0; !code && i < tree->count; i++) {
+        const struct source_entry *entry = &tree->entries[i];
+        if (!is_verified[i] && !is_as_scanned(tree, entry))
+            code = has_changed(tree, entry->path, err);
+        else if (S_ISDIR(entry->status.st_mode))
+            code = add_children(&added, entry->path, 0, tree, err);
+        if (added.count)
+            code = has_changed(tree, added.entries[0].path, err);
     }
-    source_tree_release(&again);
+    source_tree_release(&added);
     return code;
 }
 
 void source_tree_release(struct source_tree *tree)
 {
+    if (tree->is_open)
+        close(tree->root_fd);
     free(tree->entries);
     arena_release(&tree->arena);
     *tree = (struct source_tree){0};
@@ -271,9 +324,9 @@ static char *read_target(void *context, const char *path)
     const struct source_entry *entry = source_tree_find(tree, bytes_of_text(path));
     if (!entry || !S_ISLNK(entry->status.st_mode))
         return NULL;
-    char *full = full_path(tree, path), *target = mem_xzalloc(PATH_MAX + 1);
-    (void)!readlink(full, target, PATH_MAX); /* source_tree_read reports a failure */
-    free(full);
+    char *target = mem_xzalloc(PATH_MAX + 1);
+    /* source_tree_read reports a failure. */
+    (void)!readlinkat(tree->root_fd, path, target, PATH_MAX);
     return target;
 }
 
@@ -285,40 +338,48 @@ bool source_tree_link_leads_out(const struct source_tree *tree, const struct sou
 
 /* ---- reading ---- */
 
-/* Returns the number of bytes, or -1 with errno. */
-static ssize_t read_file(const char *path, int flags, uint64_t offset, uint8_t *to, size_t size)
+/* These return the number of bytes, or -1 with errno. *ret_status is from after the read. */
+static ssize_t read_file(const struct source_tree *tree, const char *path, uint64_t offset,
+                         uint8_t *to, size_t size, struct stat *ret_status)
 {
-    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC | flags);
+    int fd = openat(tree->root_fd, path,
+                    O_RDONLY | O_NONBLOCK | O_CLOEXEC | (tree->follows_links ? 0 : O_NOFOLLOW));
     ssize_t count = fd < 0 ? -1 : 1;
     size_t done = 0;
     while (count > 0 && done < size &&
            (count = pread(fd, to + done, size - done, (off_t)(offset + done))) > 0)
         done += (size_t)count;
+    bool is_read = count >= 0 && fstat(fd, ret_status) == 0;
     int error = errno;
     if (fd >= 0)
         close(fd);
     errno = error;
-    return count < 0 ? -1 : (ssize_t)done;
+    return is_read ? (ssize_t)done : -1;
+}
+
+static ssize_t read_link(const struct source_tree *tree, const char *path, uint8_t *to, size_t size,
+                         struct stat *ret_status)
+{
+    ssize_t count = readlinkat(tree->root_fd, path, (char *)to, size);
+    return get_status(tree, tree->root_fd, path, ret_status) == 0 ? count : -1;
 }
 
 enum err_code source_tree_read(const struct source_tree *tree, const struct source_entry *entry,
                                uint64_t offset, size_t size, struct buf *ret, struct err *err)
 {
     struct stat status;
-    char *full = full_path(tree, entry->path);
     buf_clear(ret);
     /* One more byte lets readlink show that a target has become longer. */
     uint8_t *to = buf_extend(ret, size + 1);
-    int flags = tree->follows_links ? 0 : O_NOFOLLOW;
-    ssize_t count = S_ISLNK(entry->status.st_mode) ? readlink(full, (char *)to, size + 1)
-                                                   : read_file(full, flags, offset, to, size);
+    ssize_t count = S_ISLNK(entry->status.st_mode)
+                        ? read_link(tree, entry->path, to, size + 1, &status)
+                        : read_file(tree, entry->path, offset, to, size, &status);
     ret->size = size;
-    enum err_code code = count < 0 || get_status(tree, full, &status) != 0 ? unreadable(full, err)
-                         : (size_t)count != size || !is_same(&entry->status, &status)
-                             ? has_changed(tree, entry->path, err)
-                             : ERR_OK;
-    free(full);
-    return code;
+    if (count < 0)
+        return unreadable(tree, entry->path, err);
+    return (size_t)count == size && is_same(&entry->status, &status)
+               ? ERR_OK
+               : has_changed(tree, entry->path, err);
 }
 
 static bool is_portable_xattr(struct bytes name)
@@ -341,7 +402,7 @@ enum err_code source_tree_read_xattrs(const struct source_tree *tree,
     char *full = full_path(tree, entry->path);
     char *names = mem_xalloc(XATTR_LIST_SIZE_MAX), *value = mem_xalloc(XATTR_SIZE_MAX);
     ssize_t size = (tree->follows_links ? listxattr : llistxattr)(full, names, XATTR_LIST_SIZE_MAX);
-    enum err_code code = size < 0 && errno != ENOTSUP ? unreadable(full, err) : ERR_OK;
+    enum err_code code = size < 0 && errno != ENOTSUP ? unreadable(tree, entry->path, err) : ERR_OK;
     size_t count = 0, total = 0;
     for (ssize_t at = 0; at < size; at++)
         count += names[at] == '\0';
@@ -353,7 +414,7 @@ enum err_code source_tree_read_xattrs(const struct source_tree *tree,
         ssize_t value_size =
             (tree->follows_links ? getxattr : lgetxattr)(full, name, value, XATTR_SIZE_MAX);
         if (value_size < 0)
-            code = unreadable(full, err);
+            code = unreadable(tree, entry->path, err);
         else if ((total += strlen(name) + (size_t)value_size) > XATTR_SIZE_MAX)
             code = err_set(err, ERR_INVALID, "\"%s\" has more than %d bytes of extended attributes",
                            full, XATTR_SIZE_MAX);
