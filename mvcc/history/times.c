@@ -138,14 +138,15 @@ static enum err_code search_run(const struct history_source *source, struct sear
     return code;
 }
 
+/* first is the oldest revision above the floor. */
 static enum err_code find_time(const struct history_source *source, const struct buf *steps,
-                               kv_time time, struct history_point *ret)
+                               struct history_point first, kv_time time, struct history_point *ret)
 {
-    struct history_point first, floor = {.revision = source->floor, .time = source->floor_time};
+    struct history_point floor = {.revision = source->floor, .time = source->floor_time};
     struct search best = {0};
-    enum err_code code = point_from(source, source->floor + 1, &first);
+    enum err_code code = ERR_OK;
     kv_time oldest = floor.time ? floor.time : first.time;
-    if (!code && floor.time)
+    if (floor.time)
         code =
             search_run(source, (struct search){time, floor, floor.revision + 1, first.time}, &best);
     const struct clock_step *step = (const struct clock_step *)steps->data;
@@ -168,12 +169,16 @@ enum err_code history_find_times(const struct history_source *source,
                                  const struct history_query *query, struct history_result *ret)
 {
     struct buf steps = {0};
+    struct history_point first = {0};
     enum err_code code = scan(source);
     if (!code && query->time_count)
         code = copy_steps(source, &steps);
+    /* Only once: a seek to the start of column r steps over all versions of the row before. */
+    if (!code && query->time_count)
+        code = point_from(source, source->floor + 1, &first);
     ret->points = ARENA_NEW_ARRAY(source->arena, struct history_point, query->time_count);
     for (; ret->count < query->time_count && !code; ret->count++)
-        code = find_time(source, &steps, query->times[ret->count], &ret->points[ret->count]);
+        code = find_time(source, &steps, first, query->times[ret->count], &ret->points[ret->count]);
     buf_release(&steps);
     return code;
 }

@@ -197,6 +197,20 @@ static void a_scan_keeps_its_progress(void **state)
     assert_int_equal(tree->store->clock_steps.list.size, 32);
 }
 
+/* Each seek to the start of column r costs LevelDB a step for every version of the row before. A
+ * time before the history needs no other seek. */
+static void the_first_revision_is_found_once_for_all_times(void **state)
+{
+    struct tree *tree = *state;
+    kv_time times[HISTORY_TIMES_MAX] = {0};
+    struct history_query query = {
+        .kind = HISTORY_TIMES, .times = times, .time_count = ARRAY_COUNT(times)};
+    struct kv_request request = {.kind = KV_HISTORY_QUERY, .query = &query};
+    save_at(tree, NOW, 1);
+    assert_ok(store_read(tree->store, &request, ARRAY_COUNT(times)));
+    kv_request_release(&request);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +219,7 @@ int main(void)
         cmocka_unit_test(the_selection_equals_a_plain_scan),
         TEST(another_store_has_its_own_steps),
         TEST(a_scan_keeps_its_progress),
+        TEST(the_first_revision_is_found_once_for_all_times),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
