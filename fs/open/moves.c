@@ -37,7 +37,7 @@ void moves_note(struct image *image, kv_rev revision) { add(&image->moves, revis
 
 void moves_copy(struct image *image, const struct image *old)
 {
-    buf_assign(&image->place, buf_bytes(&old->place));
+    image_set_place(image, buf_bytes(&old->place));
     for (size_t i = 0; i < old->moves.count; i++)
         add(&image->moves, old->moves.items[i].revision, buf_bytes(&old->moves.items[i].key));
 }

@@ -62,9 +62,9 @@ bool handle_save_next(struct fs_op *op, struct node *node, uint64_t *after, op_s
 
 bool handle_pending_below(const struct fs *fs, const struct node *directory)
 {
-    LIST_FOR_EACH(link, &fs->handles->images) {
-        const struct node *node = container_of(link, struct image, all)->node;
-        bool pending = node->pending && !node->removed;
+    LIST_FOR_EACH(link, &fs->nodes.pending) {
+        const struct node *node = container_of(link, struct node, of_pending);
+        bool pending = node_is_open(node) && !node->removed;
         while (pending && node && node != directory)
             node = node->parent;
         if (pending && node)
@@ -76,11 +76,10 @@ bool handle_pending_below(const struct fs *fs, const struct node *directory)
 void handle_each_pending(const struct fs *fs, const struct node *directory,
                          handle_pending_visit visit, void *context)
 {
-    LIST_FOR_EACH(link, &fs->handles->images) {
-        const struct image *image = container_of(link, struct image, all);
-        const struct node *node = image->node;
-        if (node->parent == directory && node->pending && !node->removed &&
-            node->step == STEP_COMPONENT && pending_image(node) == image)
-            visit(context, node_name(node), image->file.attr.st_ino);
+    LIST_FOR_EACH(link, &fs->nodes.pending) {
+        const struct node *node = container_of(link, struct node, of_pending);
+        if (node->parent == directory && node_is_open(node) && !node->removed &&
+            node->step == STEP_COMPONENT && pending_image(node)->node == node)
+            visit(context, node_name(node), pending_image(node)->file.attr.st_ino);
     }
 }

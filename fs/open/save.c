@@ -267,7 +267,7 @@ static void save_succeed(struct image *image)
     } else {
         handle_on_attr(node, &save->newest);
     }
-    node->pending = false;
+    node_set_pending(&image->handles->fs->nodes, node, false);
     bool is_mapped = node->inode.source == image && inode_has_pages(node);
     bool stays_marked = image_is_marked_rewrite(image) && !save->finishes;
     if (image_is_rewrite(image) && ((is_mapped && !stays_marked) || image == node->open->coherent)) {
@@ -391,7 +391,7 @@ void save_on_removed(struct image *image)
 /* The pending name goes with the only image that could have saved it. */
 static void image_give_up_name(struct image *image)
 {
-    image->node->pending = false;
+    node_set_pending(&image->handles->fs->nodes, image->node, false);
     image->removed = true;
     record_touch(&image->record);
     node_remove(&image->handles->fs->nodes, image->node);

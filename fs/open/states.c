@@ -1,6 +1,7 @@
 #include "fs/open/states.h"
 
 #include "proto/base/check.h"
+#include "proto/base/hash.h"
 
 #define BIT(state) (1U << (state))
 #define VALIDATED_HANDLES_MAX 256 /* of one image; otherwise opening many takes quadratic time */
@@ -121,6 +122,8 @@ static void validate_image(const struct image *image, const struct open_file *fi
 {
     const struct staging *staging = &image->staging;
     CHECK(image->node->open == file && image->references > 0);
+    CHECK(image->by_place.hash == hash_bytes(0, buf_bytes(&image->place)));
+    CHECK(image->node->pending == !list_is_empty(&image->node->of_pending));
     CHECK(!image->closed || image->writers == 0);
     /* A rewrite is private, and replaces a file that has been saved. */
     CHECK(!image_is_rewrite(image) || (image != file->shared && !image->node->pending));
