@@ -37,6 +37,7 @@
 #define REQUESTS_PER_TURN 64            /* taken before the loop looks at anything else */
 #define BACKGROUND_REQUESTS 64
 static_assert(WRITE_SIZE_MAX + 4096 <= JOURNAL_REQUEST_SIZE_MAX, "a WRITE and its headers fit");
+#define REMOUNT_NODES_MIN 1000          /* about 1 MiB */
 
 struct kernel_fuse {
     struct kernel kernel;
@@ -578,6 +579,15 @@ static void fuse_poll_end(struct kernel *kernel, void *poll, bool wake)
     fuse_pollhandle_destroy(poll);
 }
 
+/* Before Linux 6.18, the kernel can only forget all that is unused, also in the live tree. That is done for many ids only. */
+static int prune(const struct kernel_fuse *door, int fd, struct bytes ids)
+{
+    int error = device_prune(fd, ids);
+    if (error != EINVAL || ids.size / sizeof(uint64_t) < REMOUNT_NODES_MIN)
+        return error;
+    return remount_unchanged(door->options.mountpoint, door->connection.device);
+}
+
 static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
 {
     const struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
@@ -590,7 +600,7 @@ static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
         error = device_invalidate(fd, note->node, false);
         break;
     case KERNEL_NOTE_PRUNE:
-        error = device_prune(fd, note->name);
+        error = prune(door, fd, note->name);
         break;
     case KERNEL_NOTE_PAGES:
         error = device_invalidate(fd, note->node, true);

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "fs/kernel/beneath.h"
 #include "proto/base/libc.h"
 #include "proto/base/thread.h"
 
@@ -31,12 +32,33 @@
 #ifndef MOVE_MOUNT_BENEATH
 #define MOVE_MOUNT_BENEATH 0x200
 #endif
+#ifndef FSPICK_CLOEXEC
+#define FSPICK_CLOEXEC 0x1
+#define FSPICK_EMPTY_PATH 0x8
+#endif
+#define COMMAND_RECONFIGURE 7 /* FSCONFIG_CMD_RECONFIGURE, which is an enum */
 
 bool remount_is_dead(const char *path)
 {
     struct statvfs probe; /* unlike stat, this never comes from the kernel's cache */
     /* ECONNABORTED: it died while this request was waiting for it. */
     return statvfs(path, &probe) != 0 && (errno == ENOTCONN || errno == ECONNABORTED);
+}
+
+/* Unlike mount(2), this needs no flags, so it cannot undo another program's remount. */
+int remount_unchanged(const char *mountpoint, dev_t device)
+{
+    int root, error = beneath_root(mountpoint, device, &root);
+    if (error)
+        return error;
+    int context = (int)syscall(SYS_fspick, root, "", FSPICK_CLOEXEC | FSPICK_EMPTY_PATH);
+    error = context < 0 ? errno : 0;
+    close(root); /* it would make umount fail */
+    if (error)
+        return error;
+    error = syscall(SYS_fsconfig, context, COMMAND_RECONFIGURE, NULL, NULL, 0) != 0 ? errno : 0;
+    close(context);
+    return error;
 }
 
 /* ---- aborting ---- */

@@ -13,6 +13,7 @@
 #define FS_REMOUNT_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 /* Whether the daemon of the mount at path has died. */
 bool remount_is_dead(const char *path);
@@ -20,6 +21,11 @@ bool remount_is_dead(const char *path);
 /* Makes the mount at mountpoint a dead one without unmounting it: all its requests fail, including
  * those that are waiting. device is its minor number. Returns false if the system refuses. */
 bool remount_abort(const char *mountpoint, unsigned device);
+
+/* Remounts the filesystem with this device, at mountpoint, without changing an option. The kernel
+ * then forgets every name and node that is not in use, as when it is short of memory. Waits for the
+ * mount. Returns 0 or an errno: it needs CAP_SYS_ADMIN and Linux 5.2. */
+int remount_unchanged(const char *mountpoint, dev_t device);
 
 /* Replaces the dead mount at mountpoint, an absolute path. do_mount(context) mounts there and
  * returns 0 if it did. It runs on another thread, in a mount namespace where the dead mount is

@@ -119,7 +119,7 @@ enum kernel_note_kind {
     KERNEL_NOTE_ATTR,  /* forget node's attributes, never its data; does not block */
     KERNEL_NOTE_PAGES, /* write back and drop node's pages; may block */
     KERNEL_NOTE_PAGE,  /* the same for the page at offset; blocks only while that is in use */
-    KERNEL_NOTE_PRUNE, /* forget the nodes whose ids are in name, unless they are in use; may block */
+    KERNEL_NOTE_PRUNE, /* forget the nodes whose ids are in name, and perhaps others, unless they are in use; may block */
     KERNEL_NOTE_POLL   /* wake who waits in a POLL of an earlier daemon; node is its poll_id */
 };
 

@@ -1,6 +1,6 @@
 /* Preloaded into a daemon: like Linux 6.1, the kernel cannot mount beneath another mount, resend
- * requests, expire a name without dropping it, or make a shared mapping of a file with direct_io.
- * The daemon is killed as soon as it has read a LOOKUP of FATAL_NAME.
+ * requests, prune nodes, expire a name without dropping it, or make a shared mapping of a file with
+ * direct_io. The daemon is killed as soon as it has read a LOOKUP of FATAL_NAME.
  *
  * tests/older preloads it into all programs of a test. */
 #include <dlfcn.h>
@@ -24,6 +24,7 @@
 #define FATAL_NAME "killed-after-this-read"
 #define MINOR_VERSION 37  /* of the FUSE protocol in Linux 6.1 */
 #define ENTRY_FLAGS_AT 28 /* in the notification INVAL_ENTRY, counted with its header */
+#define NOTIFY_PRUNE 9
 #define FLAG2_ALLOW_MMAP 0x10U
 #define FLAG2_HAS_RESEND 0x80U
 #define REPLY_FLAGS2_AT 32 /* in struct fuse_init_out */
@@ -82,13 +83,18 @@ ssize_t write(int fd, const void *data, size_t size)
     return syscall(SYS_write, (long)fd, data, size, 0L, 0L, 0L);
 }
 
-/* Clears the flags of each INVAL_ENTRY, so that the name is dropped instead of expired. */
+/* Clears the flags of each INVAL_ENTRY, so that the name is dropped instead of expired. Refuses
+ * PRUNE. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
 ssize_t writev(int fd, const struct iovec *parts, int count)
 {
     struct fuse_out_header header = {0};
-    if (count == 3 && parts[0].iov_len == ENTRY_FLAGS_AT + sizeof(uint32_t))
+    if (count >= 2 && parts[0].iov_len == ENTRY_FLAGS_AT + sizeof(uint32_t)) /* also of a PRUNE */
         memcpy(&header, parts[0].iov_base, sizeof(header));
+    if (header.error == NOTIFY_PRUNE && !header.unique) {
+        errno = EINVAL;
+        return -1;
+    }
     if (header.error == FUSE_NOTIFY_INVAL_ENTRY && !header.unique)
         memset((char *)parts[0].iov_base + ENTRY_FLAGS_AT, 0, sizeof(uint32_t));
     return syscall(SYS_writev, (long)fd, parts, (long)count, 0L, 0L, 0L);
