@@ -52,6 +52,9 @@ tests_unit_mvcc_test_compact_LDADD = $(MVCC_LIBS)
 UNIT += tests/unit/mvcc/test_range
 tests_unit_mvcc_test_range_LDADD = $(MVCC_LIBS)
 
+UNIT += tests/unit/mvcc/test_dead_runs
+tests_unit_mvcc_test_dead_runs_LDADD = $(MVCC_LIBS)
+
 UNIT += tests/unit/mvcc/test_spans
 tests_unit_mvcc_test_spans_LDADD = $(MVCC_LIBS)
 

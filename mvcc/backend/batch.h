@@ -70,6 +70,7 @@ struct view {
     struct batch *batch;                    /* NULL for readers; else snapshot is NULL */
     size_t *steps;                          /* left to whoever must not read for long; borrowed. NULL: no
                                                bound. With none left each call ends with BUSY */
+    struct dead_runs *dead_runs;            /* for its cursors (mvcc/index/dead_runs.h); borrowed. NULL: none */
 };
 
 static inline struct view view_of_batch(struct batch *batch, struct backend *backend)

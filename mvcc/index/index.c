@@ -12,6 +12,7 @@
 #include "mvcc/index/index.h"
 
 #include "mvcc/index/changes.h"
+#include "mvcc/index/dead_runs.h"
 #include "mvcc/index/large.h"
 #include "mvcc/index/names.h"
 #include "mvcc/index/pinned.h"
@@ -458,6 +459,7 @@ void index_cursor_release(struct index_cursor *cursor)
     buf_release(&cursor->prefix);
     buf_release(&cursor->end);
     buf_release(&cursor->space);
+    buf_release(&cursor->run_from);
     *cursor = (struct index_cursor){0};
 }
 
@@ -479,9 +481,30 @@ static void seek_version(struct index_cursor *cursor)
     cursor->prefix.size = size;
 }
 
-/* Leaves the rows of the current key behind. */
+/* Seeks the end of a known run that contains cursor->prefix. Returns false if there is none. A run counts as so many keys
+ * that two of them, with what lies between, make a new one. */
+static bool skip_run(struct index_cursor *cursor)
+{
+    if (!cursor->has_runs || !dead_runs_skip(cursor->view->dead_runs, &cursor->prefix, cursor->at))
+        return false;
+    cursor->dead_count += DEAD_RUN_KEYS_MIN / 2;
+    cursor->has_ended = bytes_compare(buf_bytes(&cursor->prefix), buf_bytes(&cursor->end)) >= 0;
+    buf_clear(&cursor->key);
+    if (!cursor->has_ended)
+        view_iterator_seek(cursor->iterator, buf_bytes(&cursor->prefix));
+    return true;
+}
+
+/* Leaves the rows of the current key behind. A run is looked for before the first step, in which LevelDB would pass all
+ * the rows that a compaction has deleted there. */
 static void leave_key(struct index_cursor *cursor)
 {
+    if (cursor->has_runs) {
+        past_key(&cursor->prefix);
+        if (skip_run(cursor))
+            return;
+        cursor->prefix.data[cursor->prefix.size - 1] = 0;
+    }
     for (int step = 0; step < STEPS_MAX; step++) {
         if (!view_iterator_valid(cursor->iterator) ||
             !bytes_starts_with(view_iterator_key(cursor->iterator), buf_bytes(&cursor->prefix)))
@@ -494,12 +517,21 @@ static void leave_key(struct index_cursor *cursor)
 
 static void start(struct index_cursor *cursor)
 {
-    if (!cursor->iterator)
+    if (!cursor->iterator) {
         cursor->iterator = view_iterator_new(cursor->view);
-    if (cursor->must_seek)
-        seek_version(cursor);
-    else
+        cursor->uses_runs = cursor->view->dead_runs && !cursor->is_of_one_key && !cursor->space.size;
+        cursor->has_runs = cursor->uses_runs && dead_runs_overlap(cursor->view->dead_runs, buf_bytes(&cursor->prefix),
+                                                                  buf_bytes(&cursor->end), cursor->at);
+    }
+    if (cursor->uses_runs) {
+        buf_assign(&cursor->run_from, buf_bytes(&cursor->prefix));
+        if (!cursor->must_seek)
+            past_key(&cursor->run_from);
+    }
+    if (!cursor->must_seek)
         leave_key(cursor);
+    else if (!skip_run(cursor))
+        seek_version(cursor);
     cursor->must_seek = false;
 }
 
@@ -534,9 +566,8 @@ static enum err_code take_row(struct index_cursor *cursor, bool *ret_live, struc
     return code;
 }
 
-enum err_code index_cursor_next(struct index_cursor *cursor, struct err *err)
+static enum err_code find_next(struct index_cursor *cursor, struct err *err)
 {
-    cursor->found = false;
     if (!cursor->has_ended)
         start(cursor);
     buf_clear(&cursor->key);
@@ -546,8 +577,22 @@ enum err_code index_cursor_next(struct index_cursor *cursor, struct err *err)
         enum err_code code = take_row(cursor, &cursor->found, err);
         if (code || cursor->found)
             return code;
+        cursor->dead_count++;
     }
     return view_iterator_status(cursor->iterator, err);
+}
+
+enum err_code index_cursor_next(struct index_cursor *cursor, struct err *err)
+{
+    cursor->found = false;
+    cursor->dead_count = 0;
+    enum err_code code = find_next(cursor, err);
+    if (!code && cursor->dead_count >= DEAD_RUN_KEYS_MIN && cursor->uses_runs)
+        dead_runs_add(cursor->view->dead_runs, buf_bytes(&cursor->run_from),
+                      buf_bytes(cursor->found ? &cursor->prefix : &cursor->end), cursor->at);
+    if (!cursor->found)                 /* prefix may no longer be that of a key */
+        cursor->uses_runs = cursor->has_runs = false;
+    return code;
 }
 
 enum err_code index_cursor_value(struct index_cursor *cursor, struct arena *arena,

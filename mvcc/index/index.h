@@ -100,6 +100,9 @@ struct index_cursor {
     struct buf prefix;                  /* column and escaped key: the rows of the current key */
     struct buf end;                     /* exclusive row key */
     struct buf space;                   /* of a pin: before each key; at is then its id */
+    struct buf run_from;                /* where the search for the next key began (dead_runs.h) */
+    size_t dead_count;                  /* keys that it has passed */
+    bool uses_runs, has_runs;           /* has: a known one overlaps the interval */
     bool must_seek;                     /* prefix is where to go */
     bool is_of_one_key, has_ended;      /* it then stays on its row: the next one may be damaged */
 };

@@ -20,10 +20,12 @@ void store_writer_free(struct store *store)
     sessions_free(store->sessions);
     batch_free(store->batch);
     spans_free(store->spans);
+    dead_runs_free(store->dead_runs);
     buf_release(&store->clock_steps.list);
     store->sessions = NULL;
     store->batch = NULL;
     store->spans = NULL;
+    store->dead_runs = NULL;
 }
 
 void store_detach(struct store *store)
@@ -49,6 +51,7 @@ enum err_code store_attach(struct store *store, const struct store_options *opti
     if (code)
         return store_die(store, code);
     store->spans = spans_new(store->state.revision, SPAN_LIMITS_DEFAULT);
+    store->dead_runs = options->is_unordered ? NULL : dead_runs_new(store->state.revision);
     store_publish(store);
     store->durable = store->state.applied;
     TRACE(store->trace, "store attach applied=%llu revision=%lld",

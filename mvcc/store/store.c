@@ -311,8 +311,10 @@ enum err_code store_open(struct store **ret, const struct store_options *options
         store_close(store);
         return code;
     }
-    if (!options->is_unordered)
+    if (!options->is_unordered) {
         store->spans = spans_new(store->state.revision, SPAN_LIMITS_DEFAULT);
+        store->dead_runs = dead_runs_new(store->state.revision);
+    }
     store_publish(store);
     store->durable = store->state.applied;  /* it was read from tables alone */
     TRACE(store->trace, "store open applied=%llu revision=%lld",
@@ -464,7 +466,7 @@ static void status_text(enum entry_request_kind kind, enum err_code code, struct
 static struct txn txn_start(struct store *store, const struct entry_request *request)
 {
     struct txn txn = {.batch = store->batch,
-                      .view = view_of_batch(store->batch, store->backend),
+                      .view = {.backend = store->backend, .batch = store->batch, .dead_runs = store->dead_runs},
                       .config = store->config,
                       .quota = store->quota,
                       .store = store,

@@ -12,6 +12,7 @@
 #include "mvcc/index/pinned.h"
 #include "mvcc/index/quota.h"
 #include "mvcc/index/session.h"
+#include "mvcc/index/dead_runs.h"
 #include "mvcc/index/spans.h"
 #include "mvcc/index/written.h"
 #include "mvcc/store/holes.h"
@@ -77,6 +78,7 @@ struct store {
     struct config *config;
     struct auth *auth;
     struct spans *spans;                /* NULL: ranges are not indexed */
+    struct dead_runs *dead_runs;        /* NULL: it is not written in the order of revisions */
     struct trace *trace;
     _Atomic uint64_t origin;            /* see store_origin */
 
@@ -112,6 +114,7 @@ struct store {
 
     /* any thread */
     _Atomic uint64_t deleted_bytes;     /* by compactions since the last pass began */
+    _Atomic int64_t listing_waste_ns;   /* since column d was last merged; see slow_listings.c */
     _Atomic uint64_t writes;            /* of the state row that have begun */
     _Atomic raft_index applied, scrub_index;
     _Atomic raft_term term;
@@ -259,6 +262,12 @@ void history_cut(struct store *store, uint64_t reason);
 bool history_hinders(const struct store *store);
 /* Returns the use of the quota as the writer sees it. */
 struct quota_usage history_usage(const struct store *store);
+
+/* slow_listings.c */
+
+/* Calls names_list, and notes how much longer it took than its result explains. Any thread. */
+enum err_code store_list_timed(struct store *store, const struct view *view, const struct kv_list *list,
+                               struct arena *arena, struct kv_list_result *ret, struct err *err) MUST_USE;
 
 /* scrub.c */
 

@@ -119,6 +119,7 @@ enum err_code txn_put_version(struct txn *txn, struct bytes key, const struct he
         code = index_put_compacted(txn->batch, key, head, value, err);
     if (code)
         return code;
+    dead_runs_note_put(txn->store->dead_runs, key, txn->main, old == NULL);
     count_change(txn, key, &value, head->lease);
     written_note(&txn->store->written, key, head, old, value);
     quota_charge(txn->quota, (int64_t)version_bytes(key, head));

@@ -13,6 +13,8 @@ static void run(struct worker_job *job)
         reclaimer->code = values_collect_step(store_backend(store), &reclaimer->err);
     else if (store_reclaim_is_due(store, reclaimer->is_disk_short))
         store_reclaim_step(store);
+    else if (reclaimer->merges_names)
+        store_merge_names(store);
 }
 
 static void done(struct worker_job *job)
@@ -33,8 +35,11 @@ static bool is_due(struct reclaimer *reclaimer)
     const struct space *space = reclaimer->space;
     reclaimer->is_disk_short = space_is_short(space) && !space->lacks_inodes &&
                                space->snapshotter->disk_free >= SPACE_LOW / 2;
-    return store_backend(store) && (values_collect_is_due(store_backend(store)) ||
-                                    store_reclaim_is_due(store, reclaimer->is_disk_short));
+    if (!store_backend(store))
+        return false;
+    reclaimer->merges_names = !space_is_short(space) && store_merge_names_is_due(store);
+    return reclaimer->merges_names || values_collect_is_due(store_backend(store)) ||
+           store_reclaim_is_due(store, reclaimer->is_disk_short);
 }
 
 static bool end(void *part)
