@@ -244,7 +244,7 @@ enum err_code source_folder_clean(struct source_folder *self, struct err *err)
 
 static enum err_code fail_to_update(const char *path, struct err *err)
 {
-    return err_set_errno(err, errno, "cannot write \"$CONCORDFS_SOURCE/%s\"", path);
+    return err_set_errno(err, errno, "cannot make a temporary copy of \"%s\"", path);
 }
 
 /* A file that is overwritten keeps its place in listings, and so in the output of many renderers.
@@ -322,7 +322,7 @@ static enum err_code finish_update(struct source_folder *self, int root, struct 
     struct statfs filesystem;
     if (futimens(root, NULL) != 0 || fstat(root, &status) != 0 || fstatfs(root, &filesystem) != 0 ||
         !read_stamp(root, &root_entry, &self->root_stamp))
-        return fail_to_update("", err);
+        return fail_to_update(".", err);
     uint32_t type = (uint32_t)filesystem.f_type;
     self->is_in_memory = type == FILESYSTEM_TMPFS || type == FILESYSTEM_RAMFS;
     self->updated_ns = ctime_ns(&status);
@@ -334,7 +334,7 @@ static enum err_code update(struct source_folder *self, struct file_set *source,
 {
     int root = open(self->path, O_RDONLY | O_DIRECTORY | OPEN_FLAGS);
     if (root < 0)
-        return fail_to_update("", err);
+        return fail_to_update(".", err);
     size_t count = file_set_count(source);
     bool is_watched = count >= WATCHED_COUNT_MIN && count <= folder_watch_count_max();
     if (!is_watched)
@@ -355,13 +355,9 @@ static enum err_code update(struct source_folder *self, struct file_set *source,
 enum err_code source_folder_prepare(struct source_folder *self, struct file_set *source,
                                     struct err *err)
 {
-    enum err_code code = work_folder_validate_links(source, self->objects, err);
-    if (code)
-        return code;
-    if (folder_watch_take_events(self->watch))
-        code = sweep(self, err);
+    enum err_code code = folder_watch_take_events(self->watch) ? sweep(self, err) : ERR_OK;
     if (!code && self->state == SOURCE_ABSENT)
-        code = work_folder_write(self->path, NULL, self->objects, err);
+        code = work_folder_create(self->path, err);
     if (!code)
         code = update(self, source, err);
     if (code)

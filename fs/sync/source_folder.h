@@ -1,5 +1,5 @@
-/* The private folder that --render reads. It is kept between runs, so that only changes are
- * written.
+/* A private folder that a command reads: the source of --render, or the candidate of
+ * --check-uses-candidate. It is kept between runs, so that only changes are written.
  *
  * Invariants
  *   - A run finds exactly its source, whatever an earlier run has done to the folder. Only the
@@ -23,8 +23,7 @@ struct source_folder;
 struct source_folder *source_folder_new(const char *path, struct objects *objects);
 void source_folder_free(struct source_folder *self);
 
-/* Makes the folder equal to source, for one run. CORRUPT: an object is damaged. INVALID: as for
- * work_folder_validate_links. */
+/* Makes the folder equal to source, for one run. CORRUPT: an object is damaged. */
 enum err_code source_folder_prepare(struct source_folder *self, struct file_set *source,
                                     struct err *err) MUST_USE;
 /* Removes what a run or an earlier process has left, if anything. */

@@ -88,8 +88,7 @@ enum err_code work_folder_add_with_mode(int root, const struct file_entry *entry
     return code;
 }
 
-enum err_code work_folder_write(const char *path, const struct file_set *files,
-                                struct objects *objects, struct err *err)
+enum err_code work_folder_create(const char *path, struct err *err)
 {
     enum err_code code = work_folder_remove(path, err);
     if (code)
@@ -98,10 +97,8 @@ enum err_code work_folder_write(const char *path, const struct file_set *files,
     if (root < 0)
         return err_set_errno(err, errno, "cannot create \"%s\"", path);
     (void)fremovexattr(root, "system.posix_acl_default"); /* it would override the umask */
-    for (size_t i = 0; !code && i < file_set_count(files); i++)
-        code = work_folder_add_with_mode(root, file_set_at(files, i), objects, err);
     close(root);
-    return code;
+    return ERR_OK;
 }
 
 /* ---- a renderer's input ---- */

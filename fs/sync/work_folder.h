@@ -1,7 +1,7 @@
 /* The private folders that --render and --check-uses-candidate read and fill.
  *
  * They hold copies, so a command may do anything to them. No link in them is followed. Nothing is
- * flushed. Only a renderer's input is kept between runs (source_folder.h).
+ * flushed. Those that a command reads are kept between runs (source_folder.h).
  *
  * Errors: IO, NO_SPACE. Blocking; any thread.
  */
@@ -10,10 +10,8 @@
 
 #include "fs/sync/objects.h"
 
-/* Replaces whatever is at path by a folder with files, which only this user can enter. A renderer
- * begins with the empty set. CORRUPT: an object is damaged. */
-enum err_code work_folder_write(const char *path, const struct file_set *files,
-                                struct objects *objects, struct err *err) MUST_USE;
+/* Replaces whatever is at path by an empty folder, which only this user can enter. */
+enum err_code work_folder_create(const char *path, struct err *err) MUST_USE;
 /* Adds a renderer's output to objects. INVALID: it has no file, a special one, or a bad name. */
 enum err_code work_folder_read(const char *path, struct objects *objects, struct file_set **ret,
                                struct err *err) MUST_USE;
