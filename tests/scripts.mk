@@ -281,6 +281,7 @@ SHORT_TESTS = \
 	tests/script/sync-faults \
 	tests/script/sync-haproxy \
 	tests/script/sync-local-files \
+	tests/script/sync-once \
 	tests/script/sync-preview \
 	tests/script/sync-restarts \
 	tests/script/sync-rules \

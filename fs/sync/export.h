@@ -8,6 +8,8 @@
  *   - An update reads only the keys that have changed. The first one reads all, and so does one
  *     after a reset of the kv's observer, which the export is, or a change in a name above
  *     NAME_SIZE_MAX.
+ *   - The first one skips the values that the cache knows to be those of previous. So it does not
+ *     replace their objects if these are damaged.
  *   - It holds a bounded amount of content in memory, and writes only in export_work.
  *
  * Loop thread only, apart from export_work.
@@ -15,6 +17,7 @@
 #ifndef FS_SYNC_EXPORT_H
 #define FS_SYNC_EXPORT_H
 
+#include "fs/sync/digest_cache.h"
 #include "fs/sync/objects.h"
 #include "fs/sync/scope.h"
 #include "proto/layout.h"
@@ -30,6 +33,7 @@ struct export_options {
     /* The last result before a restart, whose files stand in for unfinished ones. The export takes
      * a reference. */
     struct file_set *previous;
+    struct digest_cache *cache; /* may be NULL */
     /* Requests export_work on a thread that may use the objects, and then export_resume. */
     void (*offload)(void *context);
     /* The update has ended; err is NULL if it has succeeded. INVALID: the state has a special file,

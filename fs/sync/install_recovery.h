@@ -14,5 +14,7 @@ enum err_code install_settle(struct installer *installer, struct manifest_record
  * scope. If the directory is another one than before, files that differ are foreign, not edited. */
 size_t install_inspect(struct installer *installer, struct manifest_record **records,
                        bool is_other_directory);
+/* Inspects only the owned files that were not yet seen to be as installed, and marks none. */
+void install_inspect_unstamped(struct installer *installer);
 
 #endif

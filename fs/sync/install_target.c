@@ -13,6 +13,7 @@
 #include "fs/sync/trusted_path.h"
 #include "proto/base/hash.h"
 #include "proto/base/libc.h"
+#include "proto/base/limits.h"
 
 #ifndef STATX_ATTR_MOUNT_ROOT
 #define STATX_ATTR_MOUNT_ROOT 0x2000
@@ -20,6 +21,7 @@
 
 #define FOLDER_FLAGS (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 #define TIMESTAMP_STEP_MAX_S 2 /* the coarsest resolution of file times, as on FAT */
+#define FINE_STEP_MAX_MS 50    /* of those that have fractions of a second */
 
 bool file_version_has_content(const struct file_version *version)
 {
@@ -343,16 +345,25 @@ static struct file_version version_of(mode_t mode)
     }
 }
 
-int target_stat(struct target *target, const char *path, struct target_file *ret)
+static bool is_recent(const struct stat *about)
 {
-    const char *name = target_path_name(path);
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (!about->st_ctim.tv_nsec || !about->st_mtim.tv_nsec)
+        return about->st_ctim.tv_sec >= now.tv_sec - TIMESTAMP_STEP_MAX_S;
+    int64_t limit_ns = now.tv_sec * NS_PER_S + now.tv_nsec - FINE_STEP_MAX_MS * NS_PER_MS;
+    return about->st_ctim.tv_sec > now.tv_sec ||
+           about->st_ctim.tv_sec * NS_PER_S + about->st_ctim.tv_nsec >= limit_ns;
+}
+
+int target_stat_basic(struct target *target, const char *path, struct target_file *ret)
+{
     struct stat about;
-    struct statx more;
     *ret = (struct target_file){0};
     int parent, error = target_parent(target, path, &parent);
     if (error)
         return error == ENOENT ? 0 : error;
-    if (fstatat(parent, name, &about, AT_SYMLINK_NOFOLLOW) != 0)
+    if (fstatat(parent, target_path_name(path), &about, AT_SYMLINK_NOFOLLOW) != 0)
         return errno == ENOENT ? 0 : errno;
     int64_t facts[] = {(int64_t)about.st_ino, about.st_size,        about.st_mtim.tv_sec,
                        about.st_mtim.tv_nsec, about.st_ctim.tv_sec, about.st_ctim.tv_nsec};
@@ -364,9 +375,18 @@ int target_stat(struct target *target, const char *path, struct target_file *ret
     ret->size = (uint64_t)about.st_size;
     /* The lowest bit is set, because a stamp of 0 means that there is none. */
     ret->stamp = hash_bytes(0, bytes_of(facts, sizeof facts)) | 1;
-    ret->is_recent = about.st_ctim.tv_sec >= time(NULL) - TIMESTAMP_STEP_MAX_S;
-    /* On older kernels, only the rename finds these. */
-    if (statx(parent, name, AT_SYMLINK_NOFOLLOW, 0, &more) == 0) {
+    ret->is_recent = is_recent(&about);
+    return 0;
+}
+
+int target_stat(struct target *target, const char *path, struct target_file *ret)
+{
+    struct statx more;
+    int error = target_stat_basic(target, path, ret);
+    if (error || ret->version.kind == TARGET_ABSENT)
+        return error;
+    /* On older kernels, only the rename finds these. The parent is still open. */
+    if (statx(target->folder.fd, target_path_name(path), AT_SYMLINK_NOFOLLOW, 0, &more) == 0) {
         ret->is_mount_point = more.stx_attributes & STATX_ATTR_MOUNT_ROOT;
         ret->is_immutable = more.stx_attributes & (STATX_ATTR_IMMUTABLE | STATX_ATTR_APPEND);
     }

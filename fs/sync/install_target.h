@@ -97,6 +97,8 @@ int target_remove_hidden(struct target *target, struct bytes folder) MUST_USE;
 
 /* Describes path, which may be absent, without its digest. */
 int target_stat(struct target *target, const char *path, struct target_file *ret) MUST_USE;
+/* The same without is_mount_point and is_immutable, which cost a second system call. */
+int target_stat_basic(struct target *target, const char *path, struct target_file *ret) MUST_USE;
 /* Adds the digest to a result of target_stat. */
 int target_digest(struct target *target, const char *path, struct target_file *file) MUST_USE;
 /* Returns true if path certainly has the content of version. */

@@ -65,6 +65,8 @@ static int close_rig(void **state)
 {
     struct rig *rig = *state;
     export_free(rig->exporter);
+    digest_cache_free(rig->options.cache);
+    file_set_unref(rig->options.previous);
     objects_close(rig->options.objects);
     scope_release(&rig->scope);
     kv_direct_release(&rig->direct);
@@ -162,6 +164,48 @@ static void names_and_modes_are_those_of_a_mount(void **state)
     rig->direct.observer->reset(rig->direct.observer);
     assert_ok(update(rig));
     assert_file(rig, "d/f", 0600, BYTES_LITERAL("/p/d/f"));
+}
+
+/* The next exporter has the files and the cache of this one, and the objects are gone. */
+static void restart(struct rig *rig)
+{
+    file_set_unref(rig->options.previous);
+    rig->options.previous = file_set_ref(export_files(rig->exporter));
+    export_free(rig->exporter);
+    rig->exporter = export_new(&rig->options);
+    assert_ok(objects_collect(rig->options.objects, NULL, 0, NULL));
+}
+
+static void a_restart_reads_only_other_versions(void **state)
+{
+    static const char *const keys[] = {"/p/a", "/p/b", "/p/c", "/p/d/e", "/p/f"};
+    const struct kv_op exchange = {
+        KV_OP_RENAME,
+        .rename = {.from = BYTES_LITERAL("/p/a"), .to = BYTES_LITERAL("/p/b"), .exchange = true}};
+    struct rig *rig = *state;
+    struct kv_op puts[ARRAY_COUNT(keys)];
+    struct buf content = {0};
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++)
+        puts[i] = (struct kv_op){
+            KV_OP_PUT, .put = {.key = bytes_of_text(keys[i]), .value = bytes_of_text(keys[i])}};
+    assert_ok(write_ops(rig, puts, ARRAY_COUNT(puts))); /* so they have one revision and time */
+    rig->options.cache = digest_cache_open(rig->folder);
+    restart(rig);
+    assert_exports(rig, "a b c d/ d/e f ");
+    assert_ok(write_ops(rig, &exchange, 1));
+    put(rig, "/p/c", NULL, (struct meta){.has_mode = true, .mode = 0700});
+    kv_direct_other_delete(&rig->direct, "/p/d/e");
+    restart(rig);
+    assert_exports(rig, "a b c f ");
+    assert_file(rig, "a", 0640, BYTES_LITERAL("/p/b"));
+    assert_file(rig, "b", 0640, BYTES_LITERAL("/p/a"));
+    assert_file(rig, "c", 0700, BYTES_LITERAL("/p/c"));
+    const struct file_entry *unread = file_set_find(export_files(rig->exporter), "f");
+    assert_err(objects_read(rig->options.objects, unread, &content, NULL), CORRUPT);
+    export_reset(rig->exporter);
+    assert_ok(update(rig));
+    assert_file(rig, "f", 0640, BYTES_LITERAL("/p/f"));
+    buf_release(&content);
 }
 
 static void the_mask_of_an_acl_gives_the_group_nothing(void **state)
@@ -366,6 +410,7 @@ int main(void)
         WITH_RIG(an_unfinished_file_replaces_nothing),
         WITH_RIG(a_large_file_passes_in_pieces),
         WITH_RIG(an_update_reads_only_the_changes),
+        WITH_RIG(a_restart_reads_only_other_versions),
         WITH_RIG(updates_equal_a_scan),
         WITH_RIG(updates_equal_a_scan_within_a_scope),
         WITH_RIG(the_mask_of_an_acl_gives_the_group_nothing),
