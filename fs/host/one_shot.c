@@ -56,8 +56,10 @@ bool one_shot_is_over(struct one_shot *shot, const struct engine_state *state, s
                       struct err *ret)
 {
     struct hook_status status;
-    if (!shot->has_verdict || !state->is_settled)
+    if (!shot->has_verdict || !(state->is_settled || state->is_stuck))
         return false;
+    if (state->is_stuck && !shot->failure.code)
+        err_set(&shot->failure, ERR_IO, "the files are out of date: cannot save the local copy");
     if (state->problem) {
         *ret = *state->problem;
         return true;

@@ -26,7 +26,7 @@ static int64_t advance(enum start_wait *wait, const struct host *host, struct en
     }
     struct engine_state state;
     engine_state_get(engine, &state);
-    if (state.is_settled)
+    if (state.is_settled || state.is_stuck)
         *wait = START_WAIT_IS_OVER;
     return INT64_MAX;
 }

@@ -113,9 +113,10 @@ struct engine_state {
     kv_rev output_changed;            /* as in host_report */
     kv_rev oldest_stored;             /* that of the input, or less */
     bool is_settled;                  /* shown is installed or has a problem, and nothing runs */
-    const struct err *problem;        /* why the directory is not as it should be, or NULL */
-    bool is_withheld;  /* the directory has the confirmed revision instead of a newer one */
-    kv_rev overflowed; /* the revision that is withheld because of a full disk, or 0 */
+    bool is_stuck;             /* nothing runs, and shown has files that it cannot save (E1) */
+    const struct err *problem; /* why the directory is not as it should be, or NULL */
+    bool is_withheld;          /* the directory has the confirmed revision instead of a newer one */
+    kv_rev overflowed;         /* the revision that is withheld because of a full disk, or 0 */
     struct installer_status files;
     char exposure[EXPOSURE_TEXT_SIZE];    /* exposure.warning */
     char lockout[INSTALLER_WARNING_SIZE]; /* lockouts.warning */

@@ -413,6 +413,8 @@ void engine_state_get(const struct engine *engine, struct engine_state *ret)
     ret->overflowed = ret->is_withheld ? engine->trial.overflowed : 0;
     ret->are_warnings_in_doubt = ret->warnings.size && engine_is_review_due(engine);
     ret->problem = engine->problem.code ? &engine->problem : NULL;
+    ret->is_stuck =
+        engine->task.kind == IDLE && engine->input.is_broken && engine->input.has_unsaved_change;
     ret->is_settled = engine->task.kind == IDLE && !has_goal_changed(engine) &&
                       !engine->is_postponed &&
                       (ret->problem || engine->reload.stage != PENDING_NEW);
