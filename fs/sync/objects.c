@@ -16,6 +16,7 @@
 #include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 
 #define READ_SIZE ((size_t)32 * KIB)
 
@@ -40,12 +41,8 @@ struct object_writer {
 
 static struct object_name name_of(const struct file_digest *digest)
 {
-    static const char digits[] = "0123456789abcdef";
-    struct object_name name = {0};
-    for (size_t i = 0; i < FILE_DIGEST_SIZE; i++) {
-        name.text[2 * i] = digits[digest->bytes[i] >> 4];
-        name.text[2 * i + 1] = digits[digest->bytes[i] & 0xf];
-    }
+    struct object_name name;
+    hex_format(bytes_of(digest->bytes, FILE_DIGEST_SIZE), name.text);
     return name;
 }
 
@@ -337,11 +334,6 @@ static int compare_digests(const void *left, const void *right)
     return memcmp(left, right, FILE_DIGEST_SIZE);
 }
 
-static int compare_name_with_digest(const void *name, const void *digest)
-{
-    return strcmp(name, name_of(digest).text);
-}
-
 /* Returns the sorted digests that the sets use. The sets are similar, so each adds only the entries
  * in which it differs from the one before. */
 static struct buf list_used(struct file_set *const *sets, size_t count)
@@ -367,8 +359,11 @@ static int remove_unused(void *context, int folder, const char *name)
 {
     struct collection *collection = context;
     const struct buf *used = &collection->used;
-    bool is_kept = name[0] == '.' || bsearch(name, used->data, used->size / FILE_DIGEST_SIZE,
-                                             FILE_DIGEST_SIZE, compare_name_with_digest);
+    struct file_digest digest = {0};
+    bool is_object = hex_parse(name, digest.bytes, FILE_DIGEST_SIZE);
+    bool is_kept =
+        name[0] == '.' || (is_object && bsearch(&digest, used->data, used->size / FILE_DIGEST_SIZE,
+                                                FILE_DIGEST_SIZE, compare_digests));
     if (!is_kept && unlinkat(folder, name, 0) != 0 && !collection->error)
         collection->error = errno;
     return 0;
