@@ -279,16 +279,23 @@ static enum err_code part_read(const struct history_source *source, struct bytes
                                enum key_part part, const kv_rev revisions[SIDE_COUNT],
                                struct stored ret[SIDE_COUNT])
 {
+    /* The versions of a key are adjacent, newest first. So one seek can serve both sides. */
+    bool goes_back = revisions[BEFORE] <= revisions[AFTER] && !kv_is_pin(revisions[AFTER]);
+    struct index_cursor cursor = {0};
     enum err_code code = ERR_OK;
-    for (int side = revisions[BEFORE] ? BEFORE : AFTER; side < SIDE_COUNT && !code; side++) {
-        struct index_cursor cursor;
-        index_cursor_init(&cursor, source->view, part_key(part, key, source->arena), BYTES_EMPTY,
-                          revisions[side]);
-        code = index_cursor_next(&cursor, source->err);
+    for (int side = AFTER; side >= (revisions[BEFORE] ? BEFORE : AFTER) && !code; side--) {
+        if (side == BEFORE && goes_back) {
+            code = index_cursor_go_back(&cursor, revisions[side], source->err);
+        } else {
+            index_cursor_release(&cursor);
+            index_cursor_init(&cursor, source->view, part_key(part, key, source->arena),
+                              BYTES_EMPTY, revisions[side]);
+            code = index_cursor_next(&cursor, source->err);
+        }
         if (!code && cursor.found)
             code = part_take(source, &cursor, part, &ret[side]);
-        index_cursor_release(&cursor);
     }
+    index_cursor_release(&cursor);
     return code;
 }
 

@@ -566,10 +566,9 @@ static enum err_code take_row(struct index_cursor *cursor, bool *ret_live, struc
     return code;
 }
 
-static enum err_code find_next(struct index_cursor *cursor, struct err *err)
+static enum err_code find_live(struct index_cursor *cursor, struct err *err)
 {
-    if (!cursor->has_ended)
-        start(cursor);
+    cursor->found = false;
     buf_clear(&cursor->key);
     while (!cursor->has_ended && view_iterator_valid(cursor->iterator)) {
         if (bytes_compare(view_iterator_key(cursor->iterator), buf_bytes(&cursor->end)) >= 0)
@@ -584,15 +583,29 @@ static enum err_code find_next(struct index_cursor *cursor, struct err *err)
 
 enum err_code index_cursor_next(struct index_cursor *cursor, struct err *err)
 {
-    cursor->found = false;
     cursor->dead_count = 0;
-    enum err_code code = find_next(cursor, err);
+    if (!cursor->has_ended)
+        start(cursor);
+    enum err_code code = find_live(cursor, err);
     if (!code && cursor->dead_count >= DEAD_RUN_KEYS_MIN && cursor->uses_runs)
         dead_runs_add(cursor->view->dead_runs, buf_bytes(&cursor->run_from),
                       buf_bytes(cursor->found ? &cursor->prefix : &cursor->end), cursor->at);
     if (!cursor->found)                 /* prefix may no longer be that of a key */
         cursor->uses_runs = cursor->has_runs = false;
     return code;
+}
+
+enum err_code index_cursor_go_back(struct index_cursor *cursor, kv_rev at, struct err *err)
+{
+    CHECK(cursor->is_of_one_key && !cursor->space.size);
+    CHECK(at <= cursor->at);
+    cursor->at = at;
+    /* Only a cursor that has ended stands on a version, which may be a tombstone. */
+    if (!cursor->has_ended || cursor->head.mod.main <= at)
+        return ERR_OK;
+    cursor->has_ended = false;
+    view_iterator_next(cursor->iterator);
+    return find_live(cursor, err);
 }
 
 enum err_code index_cursor_value(struct index_cursor *cursor, struct arena *arena,

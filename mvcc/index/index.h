@@ -115,6 +115,9 @@ void index_cursor_init(struct index_cursor *cursor, const struct view *view, str
 enum err_code index_cursor_next(struct index_cursor *cursor, struct err *err) MUST_USE;
 /* The next call of index_cursor_next finds the first live key at or after key (forward only). */
 void index_cursor_skip_to(struct index_cursor *cursor, struct bytes key);
+/* After index_cursor_next of a cursor over one key: finds that key at an earlier revision instead,
+ * mostly without a seek. Not for pins. */
+enum err_code index_cursor_go_back(struct index_cursor *cursor, kv_rev at, struct err *err) MUST_USE;
 /* The value of the key it stands on, in arena. */
 enum err_code index_cursor_value(struct index_cursor *cursor, struct arena *arena, struct bytes *ret,
                                  struct err *err) MUST_USE;
