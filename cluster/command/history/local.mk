@@ -16,6 +16,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/merged_log.c cluster/command/history/merged_log.h \
 	cluster/command/history/output.c cluster/command/history/output.h \
 	cluster/command/history/patch.c cluster/command/history/patch.h \
+	cluster/command/history/patch_batch.c cluster/command/history/patch_batch.h \
 	cluster/command/history/restore_risks.c cluster/command/history/restore_risks.h \
 	cluster/command/history/reader.c cluster/command/history/reader.h \
 	cluster/command/history/invocation.c cluster/command/history/invocation.h \

@@ -16,13 +16,20 @@ struct side {
     struct bytes key;
     const struct history_state *state; /* NULL: there is no file or link */
     struct bytes content;
+    struct bytes hunks; /* of the new side, if a batch has computed them */
 };
+
+void patch_writer_restart(struct patch_writer *writer)
+{
+    change_list_clear(&writer->retyped);
+}
 
 void patch_writer_release(struct patch_writer *writer)
 {
     buf_release(&writer->before);
     buf_release(&writer->after);
     change_list_release(&writer->retyped);
+    patch_batch_release(&writer->batch);
 }
 
 /* ---- names ---- */
@@ -202,7 +209,8 @@ static enum err_code append_diff(const struct patch_writer *writer, const struct
         return ERR_OK;
     append_label(writer, "--- ", "a/", before, ret);
     append_label(writer, "+++ ", "b/", after, ret);
-    return hunks_append(before->content, after->content, ret, err);
+    buf_append(ret, after->hunks);
+    return after->hunks.size ? ERR_OK : hunks_append(before->content, after->content, ret, err);
 }
 
 /* A change of the type is a deletion and a creation. */
@@ -234,6 +242,56 @@ static enum err_code read_side(struct patch_writer *writer, struct side *side, k
     return code;
 }
 
+static enum err_code read_sides(struct patch_writer *writer, const struct file_change *change,
+                                struct side *before, struct side *after, struct err *err)
+{
+    enum err_code code = read_side(writer, before, change->before_revision, &writer->before, err);
+    return code ? code : read_side(writer, after, change->after_revision, &writer->after, err);
+}
+
+/* ---- many files with one process ---- */
+
+/* Adds those of changes that suit a batch, but at most limit. */
+static enum err_code fill_batch(struct patch_writer *writer, const struct file_change *changes,
+                                size_t count, size_t limit, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < count && limit && !code && !patch_batch_is_full(&writer->batch); i++) {
+        const struct history_difference *difference = &changes[i].difference;
+        struct side before = {.key = difference->key, .state = &difference->before};
+        struct side after = {.key = difference->key, .state = &difference->after};
+        if (!patch_batch_admits(&changes[i]))
+            continue;
+        if ((code = read_sides(writer, &changes[i], &before, &after, err)) == ERR_OK)
+            patch_batch_add(&writer->batch, &changes[i], before.content, after.content);
+        limit--;
+    }
+    return code;
+}
+
+/* Finds the texts of the first of changes in the batch. If need be, it begins a new one with it. */
+static enum err_code read_batched(struct patch_writer *writer, const struct file_change *changes,
+                                  size_t count, struct side *before, struct side *after,
+                                  struct err *err)
+{
+    const struct text_pair *texts = patch_batch_take(&writer->batch, changes);
+    if (!texts) {
+        size_t guesses = patch_batch_begin(&writer->batch);
+        enum err_code code = fill_batch(writer, changes, count, SIZE_MAX, err);
+        if (code == ERR_OK)
+            code = fill_batch(writer, writer->expected, writer->expected_count, guesses, err);
+        if (code != ERR_OK)
+            return code;
+        patch_batch_compare(&writer->batch);
+        texts = patch_batch_take(&writer->batch, changes);
+        CHECK(texts);
+    }
+    before->content = texts->before;
+    after->content = texts->after;
+    after->hunks = texts->hunks;
+    return ERR_OK;
+}
+
 /* ---- keys that change between file and folder ---- */
 
 /* Returns true if patch cannot create key, because something that it deletes is in the way. */
@@ -260,10 +318,11 @@ static bool is_obstructed(struct patch_writer *writer, const struct file_change 
 
 /* ---- one change ---- */
 
-/* Reads both contents if they may differ. Sets *ret_reason if no diff of them can be shown. */
+/* Reads both contents if they may differ. Sets *ret_reason if no diff of them can be shown. change
+ * is the first of count. */
 static enum err_code read_contents(struct patch_writer *writer, const struct file_change *change,
-                                   struct side *before, struct side *after, const char **ret_reason,
-                                   struct err *err)
+                                   size_t count, struct side *before, struct side *after,
+                                   const char **ret_reason, struct err *err)
 {
     bool is_move = change->kind == CHANGE_RENAMED;
     if (!is_move &&
@@ -275,9 +334,9 @@ static enum err_code read_contents(struct patch_writer *writer, const struct fil
             *ret_reason = "large file";
         return ERR_OK;
     }
-    enum err_code code = read_side(writer, before, change->before_revision, &writer->before, err);
-    if (code == ERR_OK)
-        code = read_side(writer, after, change->after_revision, &writer->after, err);
+    enum err_code code = patch_batch_admits(change)
+                             ? read_batched(writer, change, count, before, after, err)
+                             : read_sides(writer, change, before, after, err);
     if (bytes_equal(before->content, after->content))
         return code;
     if (hunks_is_binary(before->content) || hunks_is_binary(after->content))
@@ -310,7 +369,7 @@ enum err_code patch_append(struct patch_writer *writer, const struct file_change
     else if (difference->before.exists && !before.state)
         reason = "special file";
     else
-        code = read_contents(writer, change, &before, &after, &reason, err);
+        code = read_contents(writer, change, count - index, &before, &after, &reason, err);
     if (code != ERR_OK)
         return code;
     /* The header of a diff has the mode. Without a diff, the comment must name it. */

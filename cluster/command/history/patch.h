@@ -13,7 +13,7 @@
 #define CLUSTER_COMMAND_HISTORY_PATCH_H
 
 #include "cluster/command/location.h"
-#include "cluster/command/history/reader.h"
+#include "cluster/command/history/patch_batch.h"
 #include "proto/base/limits.h"
 
 #define PATCH_FILE_SIZE_MAX (16 * MIB) /* larger files are not read */
@@ -25,16 +25,22 @@ struct patch_writer {
     /* Replaces ret by the new content of a file. NULL: it is read from the change's revision. */
     enum err_code (*read_after)(struct patch_writer *writer, struct bytes key, struct buf *ret,
                                 struct err *err);
+    /* May be set: the changes that will probably follow those of the next call. */
+    const struct file_change *expected;
+    size_t expected_count;
     bool hides_content;         /* of the next change: a private file is only named */
     struct buf before, after;   /* contents */
     struct change_list retyped; /* keys that have changed between file and folder */
+    struct patch_batch batch;
 };
 
 /* Appends the part of the patch for changes[index], which is nothing if only its time or its link
- * count has changed. Calls must come in the order of keys. Errors: those of reader.h and hunks.h.
- */
+ * count has changed. Calls must come in the order of keys. It may already read the contents of later
+ * changes. Errors: those of reader.h and hunks.h, also for such a later change. */
 enum err_code patch_append(struct patch_writer *writer, const struct file_change *changes,
                            size_t count, size_t index, struct buf *ret, struct err *err) MUST_USE;
+/* Begins another patch, whose keys have an order of their own. */
+void patch_writer_restart(struct patch_writer *writer);
 void patch_writer_release(struct patch_writer *writer);
 
 #endif

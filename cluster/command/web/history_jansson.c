@@ -131,10 +131,15 @@ static size_t cut_size(struct bytes patch)
     return size;
 }
 
-static enum err_code add_file(struct diff *diff, const struct file_change *change)
+/* Adds the first of count changes. */
+static enum err_code add_file(struct diff *diff, const struct file_change *change, size_t count)
 {
     struct buf patch = {0};
     bool is_shown;
+    size_t shown_count = json_array_size(diff->files);
+    size_t room = shown_count < FILES_MAX ? FILES_MAX - shown_count : 1;
+    diff->writer.expected = change + 1;
+    diff->writer.expected_count = (count < room ? count : room) - 1;
     enum err_code code = may_show(diff, change, &is_shown);
     if (!code && is_shown)
         code = patch_append(&diff->writer, change, 1, 0, &patch, &diff->call->err);
@@ -171,7 +176,7 @@ static enum err_code compare(struct diff *diff, struct history_scope scope, kv_r
             break;
         last = difference->key;
         if (difference->aspects & ~(unsigned)(HISTORY_MTIME | HISTORY_LINKS))
-            code = add_file(diff, &page.items[index]);
+            code = add_file(diff, &page.items[index], page.count - index);
     }
     if (index < page.count || !comparison.is_done)
         json_object_set_new(call->response, "next", web_key(last, false));
@@ -252,8 +257,8 @@ static enum err_code add_entry(struct diff *diff, const struct log_entry *entry)
     enum err_code code = ERR_OK;
     if (entry->change_count > 1)
         code = add_commands(diff, diff->call->response, common_path(entry), BYTES_EMPTY);
-    while (!code && index < entry->change_count && !is_full(diff))
-        code = add_file(diff, &entry->changes[index++]);
+    for (; !code && index < entry->change_count && !is_full(diff); index++)
+        code = add_file(diff, &entry->changes[index], entry->change_count - index);
     if (index < entry->change_count)
         json_object_set_new(diff->call->response, "next", json_sprintf("%zu", index));
     return code;
@@ -309,7 +314,7 @@ static enum err_code add_command_files(struct diff *diff, const struct log_entry
     for (; !code && index < net->change_count && !is_full(diff); index++) {
         diff->revision = revision_before(net, &net->changes[index]);
         snprintf(before, sizeof(before), "%" PRId64, diff->revision);
-        code = add_file(diff, &net->changes[index]);
+        code = add_file(diff, &net->changes[index], net->change_count - index);
     }
     diff->before = NULL;
     if (index < net->change_count)
