@@ -89,12 +89,22 @@ static enum err_code scope_validate(const struct history_scope *scope, struct er
     return ERR_OK;
 }
 
-static bool are_ascending(const kv_rev *revisions, size_t count)
+size_t history_run_size(const kv_rev *revisions, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
-        if (revisions[i] <= (i ? revisions[i - 1] : 0))
+    CHECK(count > 0);
+    size_t size = 1;
+    while (size < count && revisions[size] > revisions[size - 1])
+        size++;
+    return size;
+}
+
+static bool has_valid_revisions(const struct history_query *query)
+{
+    bool must_ascend = query->kind == HISTORY_EFFECT;
+    for (size_t i = 0; i < query->revision_count; i++)
+        if (query->revisions[i] <= (i && must_ascend ? query->revisions[i - 1] : 0))
             return false;
-    return count > 0;
+    return query->revision_count > 0;
 }
 
 static bool ends_with(struct bytes text, const char *suffix)
@@ -135,9 +145,10 @@ static enum err_code undo_validate(struct bytes revisions, struct bytes edits, s
 enum err_code history_query_validate(const struct history_query *query, struct err *err)
 {
     bool needs_revision = query->kind == HISTORY_PLAN;
+    bool is_effect = query->kind == HISTORY_EFFECT || query->kind == HISTORY_EFFECTS;
     bool is_known = (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
-                    query->kind == HISTORY_LIST || query->kind == HISTORY_EFFECT ||
-                    query->kind == HISTORY_UNDO_PLAN || query->kind == HISTORY_PIN_PLAN ||
+                    query->kind == HISTORY_LIST || is_effect || query->kind == HISTORY_UNDO_PLAN ||
+                    query->kind == HISTORY_PIN_PLAN ||
                     (query->kind == HISTORY_FEED && query->feed) ||
                     (query->kind == HISTORY_EVENTS && query->is_internal);
     if (!is_known)
@@ -147,7 +158,7 @@ enum err_code history_query_validate(const struct history_query *query, struct e
         query->revision_count > HISTORY_PAGE_MAX)
         return err_set(err, ERR_TOO_BIG, "the query is too large");
     if (query->revision < (needs_revision ? 1 : 0) || query->other < 0 ||
-        (query->kind == HISTORY_EFFECT && !are_ascending(query->revisions, query->revision_count)))
+        (is_effect && !has_valid_revisions(query)))
         return err_set(err, ERR_INVALID, "the query has no valid revision");
     if (query->must_be_final && (query->kind != HISTORY_TIMES || query->time_count != 1))
         return err_set(err, ERR_INVALID, "only a query for one time can be final");

@@ -177,6 +177,11 @@ enum history_query_kind {
     /* Fails as HISTORY_PIN of the scope and revision would because of its source or its size. The
      * result is empty. Members of release 0.5 fail with INVALID. */
     HISTORY_PIN_PLAN,
+    /* As HISTORY_EFFECT, for each of several runs of revisions. A run ends where the next revision
+     * is not higher. The differences come in the order of the runs, and there are no pages. The
+     * work is bounded: unless result.next is 0, the run that begins with it and all further ones
+     * are left out. That may be the first run. Members up to release 1.2 fail with INVALID. */
+    HISTORY_EFFECTS,
 };
 
 /* What a revision can do to the keys of a scope, besides modifying them. */
@@ -196,12 +201,13 @@ struct history_query {
     bool may_be_empty;          /* PLAN */
     bool want_obstacles;        /* PLAN: the keys with a lease follow the differences */
     struct bytes undone, edits; /* UNDO_PLAN */
-    bool want_notes;            /* LOG */
+    bool want_notes;            /* LOG. EFFECTS: the result has priors */
     unsigned tested_traits;     /* LOG: enum history_trait, for history_point.absent_traits */
     struct bytes name;          /* PINS */
     const kv_time *times;
     size_t time_count;
-    const kv_rev *revisions; /* EFFECT: 1 to HISTORY_PAGE_MAX, ascending. It has pages as DIFF. */
+    /* EFFECT, EFFECTS: 1 to HISTORY_PAGE_MAX. For EFFECT they ascend, and it has pages as DIFF. */
+    const kv_rev *revisions;
     size_t revision_count;
     /* TIMES, of one time: the result is final unless a clock is set back, because all entries up to
      * that time are applied first. That may cost an empty log entry. Fails with FUTURE if the
@@ -222,6 +228,17 @@ struct history_point {
     /* LOG: those of tested_traits that the revision certainly lacks, which may save the reader a
      * HISTORY_DIFF. It is 0 for a large revision, and from members up to release 0.5. */
     unsigned absent_traits;
+};
+
+/* The past of a file that a revision has created or deleted, by which a log recognises saves. A run
+ * of one small revision has these for the files of the scope, and for one deleted file of any
+ * scope, such as the source of a rename. */
+struct history_prior {
+    kv_rev revision;
+    struct bytes key;
+    struct history_point change; /* what HISTORY_LOG of the file finds before revision, or zeros */
+    kv_rev create_revision;      /* of key, as it was before revision; 0: it did not exist */
+    kv_time create_time;
 };
 
 /* A file or folder on one side of a comparison. */
@@ -269,7 +286,7 @@ struct history_difference {
     bool is_directory;
     unsigned aspects; /* enum history_aspect */
     struct history_state before, after;
-    kv_rev first, last;             /* EFFECT: the revisions that changed the key */
+    kv_rev first, last;             /* EFFECT, EFFECTS: the revisions that changed the key */
     enum history_obstacle obstacle; /* only in plans */
     /* UNDO_PLAN. Not empty: this is renamed to key, with everything below it; aspects is 0. */
     struct bytes from;
@@ -308,6 +325,8 @@ struct history_result {
     struct history_pin *pins;
     struct feed_page *feed;
     struct history_event *events;
+    struct history_prior *priors; /* EFFECTS: in the order of the runs */
+    size_t prior_count;
     kv_rev next; /* LOG: the revision of the next query; 0: no older change exists */
     bool more;   /* DIFF, LIST, EFFECT */
 };
@@ -321,6 +340,8 @@ struct history_scope history_parent_of(struct bytes key);
 bool history_is_within(struct bytes key, struct bytes folder);
 bool history_scope_contains(const struct history_scope *scope, struct bytes key);
 bool history_scope_equal(const struct history_scope *left, const struct history_scope *right);
+/* Returns how many of count revisions, at least one, are the first run of HISTORY_EFFECTS. */
+size_t history_run_size(const kv_rev *revisions, size_t count);
 /* Returns true if key has the name of an editor's swap or lock file. This is a rule of apply. */
 bool history_is_swap_file(struct bytes key);
 /* Returns the aspects in which two states of a file, or of a folder, differ, except the content. */

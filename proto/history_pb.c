@@ -167,6 +167,18 @@ static History__Point *point_build(const struct history_point *point, struct are
     return message;
 }
 
+static History__Prior *prior_build(const struct history_prior *prior, struct arena *arena)
+{
+    History__Prior *message = ARENA_NEW(arena, History__Prior);
+    history__prior__init(message);
+    message->revision = prior->revision;
+    message->key = message_field(prior->key);
+    message->change = prior->change.revision ? point_build(&prior->change, arena) : NULL;
+    message->create_revision = prior->create_revision;
+    message->create_time = prior->create_time;
+    return message;
+}
+
 static History__State *state_build(const struct history_state *state, struct arena *arena)
 {
     if (!state->exists)
@@ -234,8 +246,28 @@ void history_result_encode(const struct history_result *result, struct buf *ret)
             message.differences[message.n_differences++] =
                 difference_build(&result->differences[i], &arena);
     }
+    message.priors = ARENA_NEW_ARRAY(&arena, History__Prior *, result->prior_count);
+    for (size_t i = 0; i < result->prior_count; i++)
+        message.priors[message.n_priors++] = prior_build(&result->priors[i], &arena);
     message_append(&message.base, ret);
     arena_release(&arena);
+}
+
+static struct history_point point_of(const History__Point *message)
+{
+    if (!message)
+        return (struct history_point){0};
+    return (struct history_point){message->revision, message->time, message->is_final,
+                                  message_bytes(message->note), message->absent_traits};
+}
+
+static struct history_prior prior_of(const History__Prior *message)
+{
+    return (struct history_prior){.revision = message->revision,
+                                  .key = message_bytes(message->key),
+                                  .change = point_of(message->change),
+                                  .create_revision = message->create_revision,
+                                  .create_time = message->create_time};
 }
 
 static bool state_decode(const History__State *message, struct arena *arena,
@@ -293,11 +325,12 @@ bool history_result_decode(struct bytes from, struct arena *arena, struct histor
         ret->pins = ARENA_NEW_ARRAY(arena, struct history_pin, count);
     if (message->n_differences)
         ret->differences = ARENA_NEW_ARRAY(arena, struct history_difference, count);
-    for (size_t i = 0; i < message->n_points; i++) {
-        const History__Point *point = message->points[i];
-        ret->points[i] = (struct history_point){point->revision, point->time, point->is_final,
-                                                message_bytes(point->note), point->absent_traits};
-    }
+    if (message->n_priors)
+        ret->priors = ARENA_NEW_ARRAY(arena, struct history_prior, message->n_priors);
+    for (size_t i = 0; i < message->n_points; i++)
+        ret->points[i] = point_of(message->points[i]);
+    for (size_t i = 0; i < message->n_priors; i++)
+        ret->priors[ret->prior_count++] = prior_of(message->priors[i]);
     for (size_t i = 0; i < message->n_pins; i++)
         ret->pins[i] = pin_of(message->pins[i]);
     for (size_t i = 0; i < message->n_differences; i++)

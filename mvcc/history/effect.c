@@ -4,6 +4,8 @@
 
 #include "mvcc/index/changes.h"
 #include "mvcc/index/range.h"
+#include "mvcc/index/system.h"
+#include "proto/base/mem.h"
 
 /* To skip more revisions than this, or the rest of a revision with more changes, a seek is cheaper
  * than steps. */
@@ -32,10 +34,12 @@ static enum err_code step(struct reading *reading)
 static enum err_code skip_to(struct reading *reading, kv_rev revision)
 {
     enum err_code code = ERR_OK;
-    if (revision - reading->row.revision.main > SKIPPED_MAX ||
-        reading->row.revision.sub > SKIPPED_MAX) {
+    struct revision from = {revision, 0}, position = reading->row.revision;
+    if (!position.main || revision_compare(position, from) > 0 ||
+        revision - position.main > SKIPPED_MAX || position.sub > SKIPPED_MAX) {
         change_cursor_release(&reading->cursor);
-        change_cursor_init(&reading->cursor, reading->source->view, (struct revision){revision, 0});
+        change_cursor_init(&reading->cursor, reading->source->view, from);
+        reading->row.revision.main = 0;
     }
     while (!code && reading->row.revision.main < revision)
         code = step(reading);
@@ -45,17 +49,25 @@ static enum err_code skip_to(struct reading *reading, kv_rev revision)
 /* Adds the changes that revision has made in scope. If they do not all fit, it adds none, and sets
  * effect->next. */
 static enum err_code add_revision(struct reading *reading, const struct history_scope *scope,
-                                  kv_rev revision, struct effect *effect)
+                                  kv_rev revision, size_t seen_max, struct effect *effect)
 {
     size_t count = effect->count;
     enum err_code code = skip_to(reading, revision);
     for (; !code && reading->row.revision.main == revision; code = step(reading)) {
         struct bytes key;
-        if (!scope_is_changed_by(scope, reading->row.key, &key))
-            continue;
-        if (count == EFFECT_CHANGES_MAX) {
+        bool is_in_scope = scope_is_changed_by(scope, reading->row.key, &key);
+        if (effect->seen++ == seen_max || (is_in_scope && count == EFFECT_CHANGES_MAX)) {
             effect->next = revision;
             return ERR_OK;
+        }
+        if (!effect->deleted.size && reading->row.kind == CHANGE_DELETE &&
+            !system_is_inside(reading->row.key))
+            effect->deleted = arena_copy(&effect->arena, reading->row.key);
+        if (!is_in_scope)
+            continue;
+        if (count == effect->capacity) {
+            effect->capacity = count * 2 + 16;
+            effect->keys = mem_xrealloc(effect->keys, effect->capacity * sizeof *effect->keys);
         }
         effect->keys[count++] = (struct effect_key){
             .key = arena_copy(&effect->arena, key),
@@ -83,7 +95,8 @@ static int by_name_and_revision(const void *one, const void *other)
 static void merge_equal_keys(struct effect *effect)
 {
     size_t count = effect->count;
-    qsort(effect->keys, count, sizeof *effect->keys, by_name_and_revision);
+    if (count)
+        qsort(effect->keys, count, sizeof *effect->keys, by_name_and_revision);
     effect->count = 0;
     for (size_t i = 0; i < count; i++) {
         if (effect->count && by_name(&effect->keys[effect->count - 1], &effect->keys[i]) == 0)
@@ -93,23 +106,29 @@ static void merge_equal_keys(struct effect *effect)
     }
 }
 
-enum err_code effect_gather(const struct history_source *source, const struct history_query *query,
-                            struct effect *ret)
+static enum err_code gather(struct reading *reading, const struct history_scope *scope,
+                            size_t seen_max, struct effect *effect)
 {
-    CHECK(query->revision_count > 0);
-    kv_rev first = query->revisions[0], last = query->revisions[query->revision_count - 1];
+    CHECK(effect->revision_count > 0);
+    const struct history_source *source = reading->source;
+    kv_rev first = effect->revisions[0], last = effect->revisions[effect->revision_count - 1];
     enum err_code code = range_check_revision(last, source->floor, source->newest, source->err);
     /* The keys will be compared with their state before first, so that must be readable too. */
     if (!code && first > 1)
         code = range_check_revision(first - 1, source->floor, source->newest, source->err);
-    if (code)
-        return code;
+    for (size_t i = 0; i < effect->revision_count && !code && !effect->next; i++)
+        code = add_revision(reading, scope, effect->revisions[i], seen_max, effect);
+    merge_equal_keys(effect);
+    return code;
+}
+
+enum err_code effect_gather(const struct history_source *source, const struct history_scope *scope,
+                            size_t seen_max, struct effect *effects, size_t count)
+{
     struct reading reading = {.source = source};
-    change_cursor_init(&reading.cursor, source->view, (struct revision){first, 0});
-    ret->keys = arena_alloc(&ret->arena, EFFECT_CHANGES_MAX * sizeof *ret->keys);
-    for (size_t i = 0; i < query->revision_count && !code && !ret->next; i++)
-        code = add_revision(&reading, &query->scope, query->revisions[i], ret);
-    merge_equal_keys(ret);
+    enum err_code code = ERR_OK;
+    for (size_t i = count; i > 0 && !code; i--)
+        code = gather(&reading, scope, seen_max, &effects[i - 1]);
     change_cursor_release(&reading.cursor);
     arena_release(&reading.scratch);
     return code;
@@ -117,6 +136,7 @@ enum err_code effect_gather(const struct history_source *source, const struct hi
 
 void effect_release(struct effect *effect)
 {
+    free(effect->keys);
     arena_release(&effect->arena);
 }
 
@@ -167,9 +187,7 @@ enum err_code effect_test_traits(const struct history_source *source,
         return ERR_OK;
     struct reading reading = {.source = source};
     /* The points are sorted newest first, but the cursor only moves forward. */
-    kv_rev oldest = result->points[result->count - 1].revision;
     enum err_code code = ERR_OK;
-    change_cursor_init(&reading.cursor, source->view, (struct revision){oldest, 0});
     for (size_t i = result->count; i > 0 && !code; i--)
         code = test_revision(&reading, query, &result->points[i - 1]);
     change_cursor_release(&reading.cursor);

@@ -1,4 +1,4 @@
-/* Finds the keys that a set of revisions changed, for HISTORY_EFFECT and HISTORY_LOG. */
+/* Finds the keys that a set of revisions changed, for HISTORY_EFFECT(S) and HISTORY_LOG. */
 #ifndef MVCC_HISTORY_EFFECT_H
 #define MVCC_HISTORY_EFFECT_H
 
@@ -14,17 +14,22 @@ struct effect_key {
     kv_rev first, last; /* of the revisions that changed it */
 };
 
-/* Zeroed memory may be released. */
+/* Fill in the first two fields, and zero the others. */
 struct effect {
+    const kv_rev *revisions; /* ascending */
+    size_t revision_count;
     struct effect_key *keys; /* in their order */
-    size_t count;
-    kv_rev next; /* the first revision that did not fit; 0: all did */
+    size_t count, capacity;
+    kv_rev next;          /* the first revision that did not fit; 0: all did */
+    size_t seen;          /* changes that were read, also outside the scope */
+    struct bytes deleted; /* a user's key that was deleted, also outside the scope; or empty */
     struct arena arena;
 };
 
-/* Fills ret, which is zeroed. Errors besides those of source.h: COMPACTED, FUTURE. */
-enum err_code effect_gather(const struct history_source *source, const struct history_query *query,
-                            struct effect *ret) MUST_USE;
+/* Fills each of effects with at most seen_max changes. It is quickest if they are ordered newest
+ * first. Errors besides those of source.h: COMPACTED, FUTURE. */
+enum err_code effect_gather(const struct history_source *source, const struct history_scope *scope,
+                            size_t seen_max, struct effect *effects, size_t count) MUST_USE;
 void effect_release(struct effect *effect);
 
 /* Sets absent_traits in the points of result, which query has found. */

@@ -5,6 +5,7 @@
 #include "mvcc/history/feed.h"
 #include "mvcc/history/folder.h"
 #include "mvcc/history/pins.h"
+#include "mvcc/history/runs.h"
 #include "mvcc/history/times.h"
 #include "mvcc/history/undo.h"
 #include "mvcc/index/range.h"
@@ -194,8 +195,8 @@ static enum err_code run_effect(const struct history_source *source,
                                 const struct history_query *query, struct history_result *ret)
 {
     struct page page = {{page_add}, source->arena, limit_of(query), ret, 0};
-    struct effect effect = {0};
-    enum err_code code = effect_gather(source, query, &effect);
+    struct effect effect = {.revisions = query->revisions, .revision_count = query->revision_count};
+    enum err_code code = effect_gather(source, &query->scope, SIZE_MAX, &effect, 1);
     ret->next = effect.next;
     for (size_t i = 0; i < effect.count && !code && !ret->more; i++) {
         const struct effect_key *key = &effect.keys[i];
@@ -282,6 +283,8 @@ enum err_code history_query_run(const struct history_source *source,
         return folder_list(source, query, ret);
     case HISTORY_EFFECT:
         return run_effect(source, query, ret);
+    case HISTORY_EFFECTS:
+        return runs_read(source, query, ret);
     case HISTORY_PINS:
         break;
     }

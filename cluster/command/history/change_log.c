@@ -1,8 +1,8 @@
 /* The member lists the revisions that changed the scope in pages, newest first. Each such point
  * becomes an entry in read_entry:
  *
- *   1. read_changes compares the revision with the one before. A rename appears as a deletion and
- *      a creation.
+ *   1. read_changes compares the revision with the one before, together with the next points
+ *      (read_ahead.h). A rename appears as a deletion and a creation.
  *   2. note_rename joins these two for each rename in the revision's note.
  *   3. note_save recognises the steps of a save that moves the old file away.
  *   4. If the scope itself was renamed, follow_rename continues the log with its earlier name.
@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/read_ahead.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
@@ -52,6 +53,9 @@ struct change_log {
     kv_rev next; /* where the next page begins; 0: at the newest revision */
     bool is_last_page, skims;
     bool is_complete; /* no folder above the scope was renamed earlier either */
+
+    struct read_ahead ahead;
+    bool is_compared; /* ahead has the changes of entry */
 
     struct log_step step;
     struct log_entry entry;
@@ -109,6 +113,7 @@ void change_log_free(struct change_log *log)
     for (size_t i = 0; i < TEMPORARIES_MAX; i++)
         buf_release(&log->temporaries[i].key);
     change_list_release(&log->changes);
+    read_ahead_release(&log->ahead);
     arena_release(&log->page);
     buf_release(&log->earlier_key);
     arena_release(&log->names);
@@ -229,6 +234,11 @@ static void remove_temporaries(struct change_log *log)
 static enum err_code compare_file(struct change_log *log, struct bytes key, kv_rev before,
                                   struct history_difference *ret, struct err *err)
 {
+    if (log->is_compared && before == log->entry.revision - 1 &&
+        history_scope_contains(&log->scope, key)) {
+        *ret = read_ahead_file(&log->ahead, key);
+        return ERR_OK;
+    }
     size_t count = log->changes.count;
     enum err_code code = reader_compare(log->client, (struct history_scope){HISTORY_FILE, key},
                                         before, log->entry.revision, &log->changes, err);
@@ -273,6 +283,23 @@ static enum err_code read_key(struct change_log *log, const char *area, struct b
     return code;
 }
 
+static const struct history_prior *find_prior(const struct change_log *log, struct bytes key)
+{
+    return log->is_compared ? read_ahead_prior(&log->ahead, key) : NULL;
+}
+
+/* Finds when the key that existed before the entry was created. Sets only these two fields. */
+static enum err_code read_creation(struct change_log *log, struct bytes key, struct kv_item *ret,
+                                   struct err *err)
+{
+    const struct history_prior *prior = find_prior(log, key);
+    if (!prior)
+        return read_key(log, "", key, log->entry.revision - 1, ret, err);
+    ret->create_revision = prior->create_revision;
+    ret->create_time = prior->create_time;
+    return ERR_OK;
+}
+
 /* ---- renames ---- */
 
 /* Handles a file that was moved over an existing one. If the source is new and has a temporary
@@ -282,7 +309,7 @@ static enum err_code note_replacement(struct change_log *log, const struct note_
                                       struct err *err)
 {
     struct kv_item source;
-    enum err_code code = read_key(log, "", rename->from, log->entry.revision - 1, &source, err);
+    enum err_code code = read_creation(log, rename->from, &source, err);
     if (code != ERR_OK || source.create_revision == 0)
         return code;
     struct file_change *change = find_change(log, rename->to);
@@ -364,19 +391,21 @@ static enum err_code find_previous_step(struct change_log *log, struct bytes key
                                         struct log_entry *ret, struct err *err)
 {
     struct arena *arena = &log->changes.arena;
-    struct history_result result;
+    const struct history_prior *prior = find_prior(log, key);
+    struct history_result result = {0};
     struct history_query query = {.kind = HISTORY_LOG,
                                   .scope = {HISTORY_FILE, key},
                                   .serializable = true,
                                   .revision = log->entry.revision - 1,
                                   .limit = 1,
                                   .want_notes = true};
-    enum err_code code = client_query_history(log->client, &query, &result, err);
+    enum err_code code = prior ? ERR_OK : client_query_history(log->client, &query, &result, err);
+    const struct history_point *point = prior ? &prior->change : result.points;
     *ret = (struct log_entry){0};
-    if (code == ERR_OK && result.count && is_same_save(log, result.points[0].time) &&
-        note_decode(arena_copy(arena, result.points[0].note), arena, &ret->note) &&
+    if (point && point->revision && is_same_save(log, point->time) &&
+        note_decode(arena_copy(arena, point->note), arena, &ret->note) &&
         bytes_equal(ret->note.host, log->entry.note.host))
-        ret->revision = result.points[0].revision;
+        ret->revision = point->revision;
     return code;
 }
 
@@ -413,7 +442,7 @@ static enum err_code note_rewrite(struct change_log *log, struct bytes key,
     if (!history_scope_contains(&log->scope, backup->to))
         add_temporary(log, backup->to, step->revision); /* otherwise note_cleanup decides */
     if (source.size && has_temporary_name(source, key))
-        code = read_key(log, "", source, log->entry.revision - 1, &item, err);
+        code = read_creation(log, source, &item, err);
     if (item.create_revision && is_same_save(log, item.create_time))
         add_temporary(log, source, item.create_revision);
     return code;
@@ -472,12 +501,12 @@ static unsigned needed_traits(const struct log_filter *filter)
     return filter->author ? HISTORY_CREATES | HISTORY_DELETES : 0;
 }
 
-/* Returns true if the filter rejects the entry, and its changes affect no other entry. */
-static bool is_filtered_out(const struct change_log *log)
+/* Returns true if the filter rejects entry, and its changes affect no other entry. */
+static bool is_filtered_out(const struct change_log *log, const struct log_entry *entry,
+                            unsigned absent_traits)
 {
-    const struct log_entry *entry = &log->entry;
     unsigned needed = needed_traits(&log->filter);
-    if (!needed || log->absent_traits != needed || entry->note.rename_count)
+    if (!needed || absent_traits != needed || entry->note.rename_count)
         return false;
     return log->filter.only_deletions ||
            !describe_author_matches(entry->has_note ? &entry->note : NULL, log->filter.author);
@@ -505,7 +534,13 @@ static enum err_code read_page(struct change_log *log, struct err *err)
     log->point_count = result.count;
     log->position = 0;
     log->next = result.next;
-    log->is_last_page = result.next <= log->since;
+    /* The root has no earlier name, so the revisions after until do not matter. */
+    while (!log->scope.key.size && log->position < result.count &&
+           result.points[log->position].revision > log->until)
+        log->position++;
+    if (!log->scope.key.size && log->next > log->until)
+        log->next = log->until;
+    log->is_last_page = log->next <= log->since || log->next <= result.floor;
     log->floor = result.floor;
     log->floor_time = result.floor_time;
     if (log->page_size < HISTORY_PAGE_MAX)
@@ -526,13 +561,66 @@ static void follow_rename(struct change_log *log, kv_rev revision)
     log->page_size = PAGE_FIRST;
 }
 
+/* Returns the entry of point, without changes. Its note lives in arena. */
+static struct log_entry entry_of(const struct history_point *point, struct arena *arena)
+{
+    struct log_entry entry = {.revision = point->revision, .time = point->time};
+    entry.has_note = point->note.size && note_decode(point->note, arena, &entry.note);
+    if (!entry.has_note)
+        entry.note = (struct note){0};
+    return entry;
+}
+
+/* Returns true if a rename of note leads onto the scope, or onto a folder above it. */
+static bool may_rename_scope(struct change_log *log, const struct note *note)
+{
+    for (size_t i = 0; i < note->rename_count && log->scope.kind != HISTORY_EVERYTHING; i++)
+        if (bytes_equal(narrow(log, note->renames[i]).to, log->scope.key))
+            return true;
+    return false;
+}
+
+/* Returns true if the changes of a further point of the page will probably be read. */
+static bool will_compare(struct change_log *log, const struct history_point *point)
+{
+    struct log_entry entry = entry_of(point, &log->changes.arena);
+    if (point->revision <= log->since || entry.note.author.role == AUTHOR_FINISHING)
+        return false;
+    if (log->step.revision) /* the caller reads steps */
+        return may_rename_scope(log, &entry.note);
+    return (point->revision <= log->until || entry.note.rename_count) &&
+           !is_filtered_out(log, &entry, point->absent_traits);
+}
+
+/* Compares the entry and the next points of the page, unless that was done before. */
+static enum err_code compare_ahead(struct change_log *log, struct err *err)
+{
+    struct read_ahead *ahead = &log->ahead;
+    const kv_rev *revision = &log->entry.revision;
+    enum err_code code = ERR_OK;
+    if (read_ahead_is_due(ahead, log->scope, *revision)) {
+        size_t room = read_ahead_begin(ahead, log->scope) - 1;
+        read_ahead_add(ahead, revision, 1);
+        for (size_t i = log->position; i < log->point_count && room; i++)
+            if (will_compare(log, &log->points[i])) {
+                read_ahead_add(ahead, &log->points[i].revision, 1);
+                room--;
+            }
+        code = read_ahead_send(ahead, log->client, true, err);
+    }
+    log->is_compared = !code && read_ahead_take(ahead, log->scope, revision, 1, &log->changes);
+    return code;
+}
+
 static enum err_code read_changes(struct change_log *log, struct err *err)
 {
     struct log_entry *entry = &log->entry;
     struct comparison comparison = {log->scope, entry->revision - 1, entry->revision,
                                     .is_known = true};
     bool reads_all = !log->skims || entry->note.rename_count;
-    enum err_code code;
+    enum err_code code = compare_ahead(log, err);
+    if (code != ERR_OK || log->is_compared)
+        return code;
     do
         code = reader_compare_page(log->client, &comparison, &log->changes, err);
     while (code == ERR_OK && !comparison.is_done && reads_all);
@@ -543,14 +631,9 @@ static enum err_code read_changes(struct change_log *log, struct err *err)
 
 static void begin_entry(struct change_log *log, const struct history_point *point)
 {
-    struct log_entry *entry = &log->entry;
     change_list_clear(&log->changes);
-    *entry = (struct log_entry){.revision = point->revision, .time = point->time};
+    log->entry = entry_of(point, &log->changes.arena);
     log->absent_traits = point->absent_traits;
-    entry->has_note =
-        point->note.size && note_decode(point->note, &log->changes.arena, &entry->note);
-    if (!entry->has_note)
-        entry->note = (struct note){0};
 }
 
 /* Fills in the changes of the entry. A revision after until is not reported, but its renames are
@@ -571,6 +654,7 @@ static enum err_code read_entry(struct change_log *log, struct err *err)
         return code;
     if (log->was_renamed)
         follow_rename(log, entry->revision);
+    entry->expected = read_ahead_rest(&log->ahead, &entry->expected_count);
     entry->changes = log->changes.items;
     entry->change_count = entry->revision > log->until ? 0 : log->changes.count;
     return ERR_OK;
@@ -646,7 +730,7 @@ enum err_code change_log_next(struct change_log *log, const struct log_entry **r
     bool is_found;
     do {
         code = advance(log, &is_found, err);
-        if (is_found && is_filtered_out(log))
+        if (is_found && is_filtered_out(log, &log->entry, log->absent_traits))
             break;
         if (is_found)
             code = read_entry(log, err);
@@ -671,7 +755,6 @@ static enum err_code read_step(struct change_log *log, struct err *err)
     struct log_step *step = &log->step;
     size_t count = entry->note.rename_count;
     struct note_rename *renames = ARENA_NEW_ARRAY(&log->changes.arena, struct note_rename, count);
-    bool may_follow = false;
     *step = (struct log_step){.revision = entry->revision,
                               .time = entry->time,
                               .note = entry->note,
@@ -680,10 +763,9 @@ static enum err_code read_step(struct change_log *log, struct err *err)
                               .all_renames = entry->note.renames,
                               .all_rename_count = count,
                               .may_delete = count || !(log->absent_traits & HISTORY_DELETES)};
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++)
         renames[i] = narrow(log, entry->note.renames[i]);
-        may_follow |= is_onto_scope(step, &renames[i]) && entry->revision <= log->named_at;
-    }
+    bool may_follow = entry->revision <= log->named_at && may_rename_scope(log, &entry->note);
     const struct name *name = log->name;
     enum err_code code = may_follow ? read_entry(log, err) : ERR_OK;
     if (log->name != name)

@@ -29,6 +29,9 @@ struct log_entry {
     const struct file_change *changes;
     size_t change_count; /* at least 1, except with change_log_filter */
     bool is_cut;         /* there are more changes; see change_log_skim */
+    /* Changes that the next entries will probably have. */
+    const struct file_change *expected;
+    size_t expected_count;
 };
 
 /* A revision of the log, without its changes. */
@@ -52,7 +55,9 @@ struct log_filter {
     bool only_deletions;
 };
 
-/* Reports the revisions above since, up to and including until. scope has the current name. */
+/* Reports the revisions above since, up to and including until. scope has the current name. Except
+ * for the root, the log therefore searches the later revisions for renames. So the log of the root
+ * shows the temporary file of a save that has not ended at until. */
 struct change_log *change_log_new(struct client *client, struct history_scope scope, kv_rev since,
                                   kv_rev until);
 /* Makes the log cheaper. It begins at until, which this member must have, so it needs no quorum and

@@ -247,6 +247,7 @@ static enum err_code print_log(struct log_command *command, struct err *err)
         code =
             explain_rename(&command->invocation, query->scopes[i], merged_log_source(log, i), err);
     merged_log_free(log);
+    patch_writer_release(&command->printer.writer);
     return code;
 }
 
@@ -266,6 +267,7 @@ static int run(struct log_command *command)
         return status;
     command->query.since = since.revision;
     command->query.until = until.revision;
+    command->query.is_read_to_end = command->limit == INT64_MAX;
     invocation_page(invocation);
     enum err_code code = print_log(command, &err);
     return code == ERR_OK ? CMD_OK : invocation_fail(invocation, code, &err);

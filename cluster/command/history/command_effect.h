@@ -3,6 +3,7 @@
 #define CLUSTER_COMMAND_HISTORY_COMMAND_EFFECT_H
 
 #include "cluster/command/history/change_log.h"
+#include "cluster/command/history/read_ahead.h"
 
 struct effect_part;
 
@@ -22,11 +23,15 @@ struct command_effect {
 
 /* Adds a step, which is not later than the previous ones. Its scope must outlive effect. */
 void command_effect_add(struct command_effect *effect, const struct log_step *step);
+/* Adds the revisions as a run, if they are all of the scope of ahead, and at most room. Returns how
+ * many it has added. */
+size_t command_effect_read_ahead(const struct command_effect *effect, struct read_ahead *ahead,
+                                 size_t room);
 /* Replaces ret by the net changes, in the order of keys. They borrow from effect. note is that of
- * the command. Errors: those of client_call. */
+ * the command. It sends no request for what ahead has. Errors: those of client_call. */
 enum err_code command_effect_read(const struct command_effect *effect, struct client *client,
-                                  const struct note *note, struct change_list *ret,
-                                  struct err *err) MUST_USE;
+                                  struct read_ahead *ahead, const struct note *note,
+                                  struct change_list *ret, struct err *err) MUST_USE;
 void command_effect_release(struct command_effect *effect);
 
 /* Returns, in arena, the reverse of descending, which is an array of kv_rev. */

@@ -52,6 +52,7 @@ struct command_log {
     struct list unwanted;
     struct list buckets[BUCKET_COUNT]; /* by process */
 
+    struct read_ahead ahead;  /* of the commands in the queue */
     struct gathered *current; /* of entry */
     struct command_entry entry;
     struct change_list changes;
@@ -129,6 +130,7 @@ void command_log_free(struct command_log *log)
     gathered_free(log->current);
     forget(log);
     change_list_release(&log->changes);
+    read_ahead_release(&log->ahead);
     arena_release(&log->arena);
     free(log);
 }
@@ -391,13 +393,46 @@ static enum err_code begin(struct command_log *log, struct err *err)
 
 /* ---- entries ---- */
 
+static bool is_needed(const struct command_log *log, const struct gathered *command)
+{
+    return command->may_delete || !log->query.only_deletions;
+}
+
+/* Compares command and the next ones of the queue, unless that was done before. One that gets
+ * further steps afterwards is compared again. */
+static enum err_code compare_ahead(struct command_log *log, const struct gathered *command,
+                                   struct err *err)
+{
+    struct history_scope scope = {log->query.scopes[0].kind,
+                                  change_log_name_at(log->sources[0].log, command->last.revision)};
+    if (log->query.scope_count > 1 ||
+        !read_ahead_is_due(&log->ahead, scope, command->last.revision))
+        return ERR_OK;
+    size_t room = read_ahead_begin(&log->ahead, scope);
+    struct gathered *ignored;
+    enum err_code code = ERR_OK;
+    while (code == ERR_OK && log->query.is_read_to_end && next_step(log) &&
+           log->step_count - command->start < room)
+        code = take_step(log, &ignored, err);
+    size_t added = command_effect_read_ahead(&command->effect, &log->ahead, room);
+    for (struct list *link = log->queue.next; link != &log->queue && added; link = link->next) {
+        if (!is_needed(log, gathered_of(link)))
+            continue;
+        room -= added;
+        added = command_effect_read_ahead(&gathered_of(link)->effect, &log->ahead, room);
+    }
+    return code ? code : read_ahead_send(&log->ahead, log->client, false, err);
+}
+
 /* Makes an entry of command, which has left the queue. It may have no changes. */
 static enum err_code read_entry(struct command_log *log, struct gathered *command, struct err *err)
 {
     enum err_code code = complete(log, command, err);
     change_list_clear(&log->changes);
-    if (code == ERR_OK && (command->may_delete || !log->query.only_deletions))
-        code = command_effect_read(&command->effect, log->client, &command->last.note,
+    if (code == ERR_OK && is_needed(log, command))
+        code = compare_ahead(log, command, err);
+    if (code == ERR_OK && is_needed(log, command))
+        code = command_effect_read(&command->effect, log->client, &log->ahead, &command->last.note,
                                    &log->changes, err);
     if (code != ERR_OK)
         return code;
@@ -409,6 +444,7 @@ static enum err_code read_entry(struct command_log *log, struct gathered *comman
         .moves = command->effect.all_moves,
         .first_time = command->earliest.time,
         .is_partial = command->is_partial};
+    log->entry.net.expected = read_ahead_rest(&log->ahead, &log->entry.net.expected_count);
     log->entry.net.changes = log->changes.items;
     log->entry.net.change_count = log->changes.count;
     log->position = command->last.revision - 1;

@@ -31,6 +31,8 @@ struct command_query {
     bool is_local;      /* needs no quorum: until is set, and this member has it */
     /* Saves time: most entries without a deletion are left out, or have no changes. */
     bool only_deletions;
+    /* Saves requests. The sources (command_log_source) are then further than the entries need. */
+    bool is_read_to_end;
 };
 
 struct command_entry {

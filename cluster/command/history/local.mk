@@ -18,6 +18,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/patch.c cluster/command/history/patch.h \
 	cluster/command/history/patch_batch.c cluster/command/history/patch_batch.h \
 	cluster/command/history/restore_risks.c cluster/command/history/restore_risks.h \
+	cluster/command/history/read_ahead.c cluster/command/history/read_ahead.h \
 	cluster/command/history/reader.c cluster/command/history/reader.h \
 	cluster/command/history/invocation.c cluster/command/history/invocation.h \
 	cluster/command/history/undo.c cluster/command/history/undo.h cluster/command/history/cmd_undo.c \

@@ -6,7 +6,6 @@
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/history_json.h"
 #include "cluster/command/history/output.h"
-#include "cluster/command/history/patch.h"
 #include "cluster/command/terminal.h"
 
 #define LISTED_CHANGES_MAX 5 /* a command with more gets a summary instead */
@@ -113,17 +112,22 @@ static void print_heading_json(const struct log_printer *printer,
 /* ---- both ---- */
 
 /* Prints the patches of entry, or in JSON its changes with their patches. */
-static enum err_code print_details(const struct log_printer *printer, const struct log_entry *entry,
+static enum err_code print_details(struct log_printer *printer, const struct log_entry *entry,
                                    struct err *err)
 {
     struct invocation *invocation = printer->invocation;
-    struct patch_writer writer = {.client = &invocation->client, .location = &invocation->location};
+    struct patch_writer *writer = &printer->writer;
     struct buf patch = {0};
     enum err_code code = ERR_OK;
+    writer->client = &invocation->client;
+    writer->location = &invocation->location;
+    writer->expected = entry->expected;
+    writer->expected_count = entry->expected_count;
+    patch_writer_restart(writer);
     for (size_t i = 0; i < entry->change_count && code == ERR_OK && !ferror(stdout); i++) {
         buf_clear(&patch);
         if (printer->wants_patch)
-            code = patch_append(&writer, entry->changes, entry->change_count, i, &patch, err);
+            code = patch_append(writer, entry->changes, entry->change_count, i, &patch, err);
         if (code == ERR_OK && invocation->is_json)
             output_change_json(invocation, &entry->changes[i], printer->wants_patch ? &patch : NULL,
                                i == 0);
@@ -131,7 +135,6 @@ static enum err_code print_details(const struct log_printer *printer, const stru
             output_patch(invocation, buf_bytes(&patch));
     }
     buf_release(&patch);
-    patch_writer_release(&writer);
     return code;
 }
 

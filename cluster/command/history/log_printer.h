@@ -4,13 +4,15 @@
 
 #include "cluster/command/history/invocation.h"
 #include "cluster/command/history/merged_log.h"
+#include "cluster/command/history/patch.h"
 
 struct log_printer {
     struct invocation *invocation;
     enum log_unit unit;
     bool wants_patch, wants_one_line;
-    bool wants_files; /* a large command has all its changes, not only a summary */
-    long long count;  /* of printed entries */
+    bool wants_files;           /* a large command has all its changes, not only a summary */
+    long long count;            /* of printed entries */
+    struct patch_writer writer; /* zeroed; patch_writer_release ends it */
 };
 
 /* Errors: those of patch_append. */

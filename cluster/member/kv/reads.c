@@ -200,6 +200,7 @@ static bool is_long_query(const struct history_query *query)
     case HISTORY_EVENTS:
     case HISTORY_LIST:
     case HISTORY_EFFECT:
+    case HISTORY_EFFECTS:
         return true;
     case HISTORY_PINS:
     case HISTORY_FEED:

@@ -5,6 +5,7 @@
 #include "cluster/command/history/command_summary.h"
 #include "cluster/command/history/merged_log.h"
 #include "mvcc/history/effect.h"
+#include "mvcc/history/runs.h"
 #include "proto/base/rand.h"
 #include "proto/job.h"
 #include "tests/unit/history/fixture.h"
@@ -127,6 +128,7 @@ static void swap_files_are_those_of_editors(void **state)
 static struct {
     struct tree *tree;
     bool is_old;          /* set by the test: respond as release 0.3 does */
+    bool refuses_runs;    /* likewise: as release 1.2 does */
     size_t request_count; /* requests that it has received */
 } member;
 
@@ -136,7 +138,9 @@ enum err_code client_query_history(struct client *client, const struct history_q
     (void)client;
     (void)err;
     member.request_count++;
-    if (member.is_old && query->kind == HISTORY_EFFECT)
+    if (member.is_old && (query->kind == HISTORY_EFFECT || query->kind == HISTORY_EFFECTS))
+        return ERR_INVALID;
+    if (member.refuses_runs && query->kind == HISTORY_EFFECTS)
         return ERR_INVALID;
     struct history_query known = *query;
     if (member.is_old)
@@ -165,7 +169,7 @@ static struct tree *begin(void **state)
 {
     member.tree = *state;
     member.tree->unchecked = true;
-    member.is_old = false;
+    member.is_old = member.refuses_runs = false;
     return member.tree;
 }
 
@@ -445,12 +449,12 @@ static void filters_need_no_request_for_other_revisions(void **state)
         assert_in_range(assert_same_with_traits("/d", i), 1, 12);
 }
 
-static void filters_keep_saves_and_renames(void **state)
+/* Puts, renames and deletes a few files, so that all kinds of saves occur. */
+static void run_random_saves(void)
 {
     static const char *const keys[] = {"/d/f", "/d/f~", "/d/.f.tmp", "/f.bak"};
     bool exists[ARRAY_COUNT(keys)] = {false};
     struct rand rand;
-    begin(state);
     rand_init(&rand, 1);
     for (uint32_t i = 0; i < 300; i++) {
         size_t from = rand_below(&rand, ARRAY_COUNT(keys)),
@@ -463,9 +467,144 @@ static void filters_keep_saves_and_renames(void **state)
         exists[to] |= op.kind == KV_OP_RENAME;
         run(rand_below(&rand, 2) ? "mv" : "cp", 1 + i / 4, op);
     }
+}
+
+static void filters_keep_saves_and_renames(void **state)
+{
+    begin(state);
+    run_random_saves();
     for (size_t i = 0; i < ARRAY_COUNT(filters); i++) {
         assert_same_with_traits("/d", i);
         assert_same_with_traits("/d/f", i);
+    }
+}
+
+/* ---- reading ahead ---- */
+
+/* Appends the first limit entries to text. Returns the number of requests. */
+static size_t read_entries(const char *key, struct command_query query, enum log_unit unit,
+                           size_t limit, struct buf *text)
+{
+    struct history_scope scope = scope_of(key);
+    query.scopes = &scope;
+    query.scope_count = 1;
+    query.until = query.until ? query.until : INT64_MAX;
+    query.is_read_to_end = limit == SIZE_MAX;
+    struct merged_log *log = merged_log_new(NULL, &query, unit);
+    const struct command_entry *entry;
+    member.request_count = 0;
+    do {
+        assert_ok(merged_log_next(log, &entry, &member.tree->err));
+        for (size_t i = 0; entry && i < entry->net.change_count; i++) {
+            const struct file_change *change = &entry->net.changes[i];
+            command_summarize(NULL, change, 1, text);
+            buf_append_format(text, " %d-%d %x;", (int)change->before_revision,
+                              (int)change->after_revision, change->difference.aspects);
+        }
+    } while (entry && --limit);
+    merged_log_free(log);
+    return member.request_count;
+}
+
+/* An old member is asked for each entry. Returns the most requests that a new one has needed. */
+static size_t assert_same_ahead(const char *key)
+{
+    static const enum log_unit units[] = {LOG_OF_REVISIONS, LOG_OF_COMMANDS};
+    size_t most = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(units); i++) {
+        struct buf expected = {0}, text = {0};
+        member.refuses_runs = true;
+        read_entries(key, (struct command_query){0}, units[i], SIZE_MAX, &expected);
+        buf_append_u8(&expected, '\0');
+        member.refuses_runs = false;
+        size_t count = read_entries(key, (struct command_query){0}, units[i], SIZE_MAX, &text);
+        most = count > most ? count : most;
+        assert_text(&text, (const char *)expected.data);
+        buf_release(&expected);
+    }
+    return most;
+}
+
+static void a_log_needs_no_request_for_each_entry(void **state)
+{
+    struct tree *tree = begin(state);
+    for (uint32_t i = 1; i <= 300; i++) {
+        struct kv_op save = put("/d/.f.tmp");
+        save.put.value = bytes_of(&i, sizeof i);
+        run("touch", i, put_number("/d", (int)i));
+        run("rsync", i, save);
+        run("rsync", i, renaming("/d/.f.tmp", "/d/f"));
+        run("cp", i, put("/d/new"));
+        run("mv", i, renaming("/d/new", "/d/old"));
+        run("rm", i, removal("/d/old", ""));
+        tree->clock += i % 2 * 100 * SECOND;
+    }
+    assert_in_range(assert_same_ahead("/d"), 1, 40);
+    assert_in_range(assert_same_ahead("/d/f"), 1, 40);
+}
+
+static void reading_ahead_changes_no_entry(void **state)
+{
+    struct tree *tree = begin(state);
+    kv_rev floor = newest(tree) + 40;
+    run_random_saves();
+    for (int i = 0; i <= RUN_CHANGES_MAX; i++)
+        run("cp", 1000, put_number("/d/many", i));
+    run("rm", 1001, removal("/d/many/", "/d/many0"));
+    run("cp", 1002, put("/d/last"));
+    for (int is_compacted = 0; is_compacted < 2; is_compacted++) {
+        assert_same_ahead("");
+        assert_same_ahead("/d");
+        assert_same_ahead("/d/f");
+        assert_same_ahead("/f.bak");
+        if (!is_compacted)
+            assert_ok(announce(tree, floor));
+    }
+}
+
+static void the_work_for_runs_is_bounded(void **state)
+{
+    enum { COUNT = 64, SIZE = 100000 };
+    struct tree *tree = begin(state);
+    kv_rev revisions[COUNT];
+    struct history_query runs = {
+        .kind = HISTORY_EFFECTS, .scope = scope_of("/f"), .revisions = revisions};
+    for (int i = 0; i < COUNT; i++) {
+        assert_ok(put_file(tree, "/f", filled(i, SIZE)));
+        revisions[COUNT - 1 - i] = newest(tree);
+    }
+    runs.revision_count = COUNT;
+    struct history_result result = query(tree, runs);
+    assert_in_range(result.count, 1, COUNT - 2);
+    assert_int_equal(result.next, revisions[result.count]);
+
+    for (int i = 0; i <= RUN_CHANGES_MAX; i++)
+        run("cp", 1, put_number("/other", i));
+    revisions[0] = run("rm", 2, removal("/other/", "/other0"));
+    result = query(tree, runs);
+    assert_int_equal(result.count, 0);
+    assert_int_equal(result.next, revisions[0]);
+
+    revisions[0]++;
+    assert_int_equal(try_query(tree, runs, &result), ERR_FUTURE);
+    revisions[0] = 0;
+    assert_int_equal(try_query(tree, runs, &result), ERR_INVALID);
+}
+
+static void the_log_of_the_root_begins_at_until(void **state)
+{
+    static const enum log_unit units[] = {LOG_OF_REVISIONS, LOG_OF_COMMANDS};
+    begin(state);
+    struct command_query early = {.until = run("cp", 1, put("/a"))};
+    run("mv", 2, renaming("/a", "/b"));
+    for (int i = 0; i < 1000; i++)
+        run("cp", 3, put_number("/d", i));
+    for (size_t i = 0; i < 2 * ARRAY_COUNT(units); i++) {
+        struct buf text = {0};
+        size_t count = read_entries(i % 2 ? "/b" : "", early, units[i / 2], SIZE_MAX, &text);
+        assert_true(bytes_starts_with(buf_bytes(&text), B("created /a ")));
+        assert_true(i % 2 || count <= 3);
+        buf_release(&text);
     }
 }
 
@@ -480,6 +619,10 @@ int main(void)
         cmocka_unit_test(swap_files_are_those_of_editors),
         TEST(commands_interleave),
         TEST(an_entry_has_the_net_effect),
+        TEST(a_log_needs_no_request_for_each_entry),
+        TEST(reading_ahead_changes_no_entry),
+        TEST(the_work_for_runs_is_bounded),
+        TEST(the_log_of_the_root_begins_at_until),
         TEST(large_commands_need_few_requests),
         TEST(an_endless_writer_has_entries_of_bounded_size),
         TEST(invalid_revisions_are_refused),
