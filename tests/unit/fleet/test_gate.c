@@ -2,6 +2,7 @@
  * time, and ends the process if such a read is stale (tests/sim/mirror/checked.h). */
 #include "tests/test.h"
 
+#include "cluster/mirror/mirror_internal.h"
 #include "cluster/mirror/self_test.h"
 #include "proto/rollout.h"
 #include "tests/sim/door/sim_worker.h"
@@ -235,6 +236,34 @@ static void confirmed_files_stay_if_the_next_trial_is_rejected(void **state)
     tear_down(&fixture);
 }
 
+static uint64_t shown_generation(const struct fixture *fixture)
+{
+    return copy_label(fixture->checked.shown.mirror->current)->generation;
+}
+
+/* As with "sync --once", the change is there before the host starts. */
+static void the_first_change_after_a_start_is_no_seed(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    for (int is_time_known = 0; is_time_known < 2; is_time_known++) {
+        set_up(&fixture, LEVEL_MOUNTS);
+        fixture.checked.accepts_all = true;
+        publish(&fixture, "first");
+        struct mirror *mirrors[] = {fixture.host.mirror, fixture.checked.shown.mirror};
+        for (size_t i = 0; i < 2; i++) {
+            struct copy_label label = *copy_label(mirrors[i]->current);
+            label.point.time *= is_time_known; /* etcd has no times */
+            assert_int_equal(copy_relabel(mirrors[i]->current, &label, NULL), ERR_OK);
+            assert_int_equal(store_checkpoint(copy_store(mirrors[i]->current), NULL), ERR_OK);
+        }
+        host_stop_cleanly(&fixture.host);
+        publish(&fixture, "second");
+        assert_int_equal(shown_generation(&fixture), 1);
+        tear_down(&fixture);
+    }
+}
+
 static void a_failed_check_is_repeated_until_it_passes(void **state)
 {
     (void)state;
@@ -290,6 +319,7 @@ int main(void)
         cmocka_unit_test(the_files_before_a_trial_need_no_check_even_without_a_success),
         cmocka_unit_test(a_host_that_missed_its_return_and_rejects_newer_files_returns),
         cmocka_unit_test(confirmed_files_stay_if_the_next_trial_is_rejected),
+        cmocka_unit_test(the_first_change_after_a_start_is_no_seed),
         cmocka_unit_test(a_failed_check_is_repeated_until_it_passes),
         cmocka_unit_test(a_test_is_reported_with_all_its_results),
     };
