@@ -38,6 +38,8 @@ enum item_field {
     ITEM_RECONNECT_ODDS,
     ITEM_ORDINARY,
     ITEM_REVERTED,
+    ITEM_RETURNED_FROM,
+    ITEM_RETURNED_FROM_TIME,
     ITEM_FIELD_END
 };
 
@@ -49,6 +51,9 @@ enum position_field {
     POSITION_WANTS_SEED,
     POSITION_TAKES_JUMPS,
     POSITION_RETURNED_TO,
+    POSITION_TAKES_RETURN_JUMPS,
+    POSITION_RETURNED_FROM,
+    POSITION_RETURNED_FROM_TIME,
 };
 
 #define REVISION_MAX (KV_PIN_BASE / 2)
@@ -110,6 +115,8 @@ bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor 
            left->since == right->since && left->at == right->at && left->pin == right->pin &&
            left->is_jump == right->is_jump && left->index == right->index &&
            left->returned_to.revision == right->returned_to.revision &&
+           left->returned_from.revision == right->returned_from.revision &&
+           left->returned_from.time == right->returned_from.time && left->left == right->left &&
            left->offset == right->offset && bytes_equal(left->key, right->key);
 }
 
@@ -119,6 +126,27 @@ void feed_item_renew(struct feed_item *item, struct feed_point point)
         return;
     item->point = point;
     item->version += item->kind == FEED_PUT;
+}
+
+void feed_item_renew_in_jump(struct feed_item *put, struct feed_point point, struct buf *room)
+{
+    struct arena arena = {0};
+    struct meta meta;
+    if (bytes_starts_with(put->key, BYTES_LITERAL(KV_SYSTEM_PREFIX)) &&
+        meta_decode(put->value, &arena, &meta) == ERR_OK) {
+        /* In these two, 0 stands for the record's own revision. */
+        if (!meta.for_create && bytes_starts_with(put->key, BYTES_LITERAL(KV_META_PREFIX)))
+            meta.for_create = put->point.revision;
+        if (!meta.mtime_for)
+            meta.mtime_for = put->point.revision;
+        meta.write_time = 0;
+        buf_clear(room);
+        meta_encode(&meta, room);
+        put->value = buf_bytes(room);
+    }
+    arena_release(&arena);
+    put->point = point;
+    put->version++;
 }
 
 void feed_item_encode(const struct feed_item *item, struct buf *ret)
@@ -135,6 +163,8 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
         [ITEM_BARRIER] = item->barrier,
         [ITEM_TEST] = item->test,
         [ITEM_RETURNED_TO] = (uint64_t)item->source.returned_to,
+        [ITEM_RETURNED_FROM] = (uint64_t)item->source.returned_from.revision,
+        [ITEM_RETURNED_FROM_TIME] = (uint64_t)item->source.returned_from.time,
         [ITEM_RESERVED] = (uint64_t)item->trial.reserved,
         [ITEM_CONFIRMED] = (uint64_t)item->trial.confirmed,
         [ITEM_RECONNECT_ODDS] = item->trial.reconnect_odds,
@@ -263,6 +293,12 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
     case ITEM_RETURNED_TO:
         ret->source.returned_to = read_count(cursor, field);
         break;
+    case ITEM_RETURNED_FROM:
+        ret->source.returned_from.revision = read_count(cursor, field);
+        break;
+    case ITEM_RETURNED_FROM_TIME:
+        ret->source.returned_from.time = wire_i64(cursor, field);
+        break;
     case ITEM_RESERVED:
         ret->trial.reserved = read_count(cursor, field);
         break;
@@ -305,6 +341,9 @@ void feed_position_encode(const struct feed_position *position, struct buf *ret)
     wire_put_some_u64(ret, POSITION_WANTS_SEED, position->wants_seed);
     wire_put_some_u64(ret, POSITION_TAKES_JUMPS, position->takes_jumps);
     wire_put_some_u64(ret, POSITION_RETURNED_TO, (uint64_t)position->returned_to);
+    wire_put_some_u64(ret, POSITION_TAKES_RETURN_JUMPS, position->takes_return_jumps);
+    wire_put_some_u64(ret, POSITION_RETURNED_FROM, (uint64_t)position->returned_from.revision);
+    wire_put_some_u64(ret, POSITION_RETURNED_FROM_TIME, (uint64_t)position->returned_from.time);
 }
 
 bool feed_position_decode(struct bytes from, struct feed_position *ret)
@@ -331,6 +370,15 @@ bool feed_position_decode(struct bytes from, struct feed_position *ret)
             break;
         case POSITION_RETURNED_TO:
             ret->returned_to = read_count(&cursor, &field);
+            break;
+        case POSITION_TAKES_RETURN_JUMPS:
+            ret->takes_return_jumps = wire_bool(&cursor, &field);
+            break;
+        case POSITION_RETURNED_FROM:
+            ret->returned_from.revision = read_count(&cursor, &field);
+            break;
+        case POSITION_RETURNED_FROM_TIME:
+            ret->returned_from.time = wire_i64(&cursor, &field);
             break;
         case POSITION_WANTS_SEED:
             ret->wants_seed = wire_bool(&cursor, &field);

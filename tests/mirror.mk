@@ -49,7 +49,7 @@ tests_fuzz_fuzz_rollout_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 UNIT += tests/unit/fleet/test_gate
 tests_unit_fleet_test_gate_SOURCES = tests/unit/fleet/test_gate.c tests/sim/mirror/checked.c tests/sim/mirror/host.c \
-	tests/sim/mirror/source.c tests/sim/door/kv_direct.c tests/sim/door/sim_worker.c
+	tests/sim/mirror/changes.c tests/sim/mirror/source.c tests/sim/door/kv_direct.c tests/sim/door/sim_worker.c
 tests_unit_fleet_test_gate_LDADD = $(concordfs_LDADD) $(CMOCKA_LIBS)
 
 UNIT += tests/unit/fleet/test_return

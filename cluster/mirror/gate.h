@@ -6,7 +6,7 @@
  *
  * The gate is the feeder of shown. When received has changed, the gate holds it and requests a
  * check. It passes an accepted state on as one revision or jump, or as a seed if received lacks the
- * history for that.
+ * history for that. A restart keeps that history usable if both copies are equal.
  *
  * Invariants
  *   - shown only gets states that were accepted, or that differ from its own in nothing but

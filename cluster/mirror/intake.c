@@ -12,6 +12,7 @@
  *     a higher revision that was reserved for this.
  *   - is_pinned: the copy was read from a pin, or is a return. In both cases its keys have other
  *     revisions than in the cluster, so changes cannot continue it. Only a seed can follow.
+ *   - returned_from: a jump can follow too, which replaces all keys that have other revisions.
  *   - is_guarded: the keys that etcd's clients have put are private, which changes the modes that
  *     their files show. It is unrelated to the guard of a publish.
  */
@@ -141,12 +142,6 @@ static struct copy_label updated_label(const struct intake *intake, const struct
     struct copy_label label = *copy_label(copy);
     label.source.is_guarded = intake->source.is_guarded;
     label.source.level = intake->source.level;
-    /* Only a gate announces a return in its SOURCE. If this copy has those files already, no seed
-     * follows, and the new label alone makes the copy a return. */
-    if (intake->source.returned_to) {
-        label.source.returned_to = intake->source.returned_to;
-        label.source.is_pinned = true;
-    }
     if (label.source.adopted < intake->source.adopted)
         label.source.adopted = intake->source.adopted;
     return label;
@@ -154,13 +149,20 @@ static struct copy_label updated_label(const struct intake *intake, const struct
 
 /* Checks that the stream may continue the current copy, and stores what has changed in its source
  * before any key that depends on it. */
-static enum err_code continue_copy(struct mirror *mirror, struct err *err)
+static enum err_code continue_copy(struct mirror *mirror, enum feed_kind kind, struct err *err)
 {
     const struct intake *intake = &mirror->intake;
     if (intake->needs_seed)
         return err_set(err, ERR_INVALID, "the source sent changes before a full copy");
     struct feed_source stored = copy_label(mirror->current)->source;
     struct copy_label label = updated_label(intake, mirror->current);
+    /* Only a gate announces a return in its SOURCE. If this copy has those files already, no seed
+     * or jump follows, and the new label alone makes the copy a return. */
+    if (intake->source.returned_to && kind == FEED_PROGRESS) {
+        label.source.is_pinned = true;
+        label.source.returned_to = intake->source.returned_to;
+        label.source.returned_from = intake->source.returned_from;
+    }
     if (!bytes_equal(stored.prefix, intake->source.prefix))
         return refuse_prefix(stored.prefix, intake->source.prefix, err);
     if (stored.cluster_id != intake->source.cluster_id)
@@ -374,7 +376,7 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
     const struct copy_label *label = copy_label(mirror->current);
     kv_rev since = label->point.revision;
     bool is_jump = copy_is_in_jump(mirror->current);
-    if (label->source.is_pinned)
+    if (copy_needs_seed(mirror->current) || (label->source.is_pinned && !is_jump && !item->is_jump))
         return err_set(err, ERR_INVALID,
                        "the source sent changes for a copy that was read from a pin");
     if (item->kind == FEED_END)
@@ -389,6 +391,8 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
     /* A jump counts twice, so that the gate does not take it for a single revision. */
     mirror->change_count += is_jump ? 2 : 1;
     note_unsaved_change(mirror);
+    if (label->source.returned_to)
+        mirror_log_return(mirror);
     if (is_jump)
         serving_tell_jump(mirror, since);
     else
@@ -406,7 +410,7 @@ static enum err_code take(struct mirror *mirror, const struct feed_item *item, s
         return take_seed(mirror, item, err);
     if (mirror->seed)
         return take_seed_item(mirror, item, err);
-    enum err_code code = continue_copy(mirror, err);
+    enum err_code code = continue_copy(mirror, item->kind, err);
     if (!code)
         code = item->kind == FEED_PROGRESS ? take_progress(mirror, item, err)
                                            : take_change(mirror, item, err);
@@ -517,9 +521,10 @@ struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder 
                                           .adopted = label->source.adopted,
                                           .wants_seed = mirror->is_broken || mirror->is_scrubbed ||
                                                         is_from_pin,
-                                          .returned_to = label->source.returned_to};
+                                          .returned_to = label->source.returned_to,
+                                          .returned_from = label->source.returned_from};
     }
-    position.takes_jumps = true;
+    position.takes_jumps = position.takes_return_jumps = true;
     mirror->intake.needs_seed = !position.cluster_id || position.wants_seed;
     return position;
 }

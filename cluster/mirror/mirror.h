@@ -112,6 +112,8 @@ struct mirror_state {
     kv_rev fallback;           /* the revision of the confirmed files kept for a return, or 0 */
     kv_rev scrubbed;           /* as in the last feed_source */
     struct undone_keys undone; /* as in copy_label */
+    /* source.returned_to of the state at durable. */
+    kv_rev durable_return;
     bool is_seeding;
     uint64_t seed_bytes; /* received so far */
     const char *problem; /* why the copy is not updated, or NULL; valid until the next call */

@@ -100,7 +100,7 @@ struct mirror {
     bool seed_continues_history;
     kv_time seed_time; /* when the seed began; that of the files that JOB_RETURN changes */
 
-    kv_rev durable, durable_through;
+    kv_rev durable, durable_through, durable_return;
     kv_time confirmed;
     bool has_unsaved_change, has_unsaved_progress;
     bool has_unsaved_label; /* progress of a trial, which is saved as soon as a change */
@@ -126,6 +126,8 @@ static inline void mirror_wake(const struct mirror *mirror)
 /* ---- mirror.c ---- */
 
 void mirror_say(const struct mirror *mirror, enum log_level level, const char *line);
+/* Logs that the current copy has become a return. */
+void mirror_log_return(const struct mirror *mirror);
 void mirror_start_job(struct mirror *mirror, enum mirror_job kind);
 /* Starts JOB_RETURN. */
 void mirror_begin_return(struct mirror *mirror, const struct copy_label *label);

@@ -79,7 +79,12 @@ static bool is_fallback_needed(const struct mirror *mirror)
     const struct trial *trial = &mirror->trial;
     bool is_arriving = mirror->intake.feeder && trial->arriving_stream == mirror->intake.number &&
                        trial->arriving_count == mirror->change_count;
-    return trial->fallback == FALLBACK_STORED && (is_arriving || trial_is_running(mirror));
+    if (trial->fallback != FALLBACK_STORED)
+        return false;
+    /* A crash would bring the trial back. */
+    bool has_unsaved_return =
+        mirror->has_unsaved_change && copy_label(mirror->current)->source.returned_to;
+    return is_arriving || has_unsaved_return || trial_is_running(mirror);
 }
 
 void trial_finish_job(struct mirror *mirror, enum mirror_job kind)
@@ -176,6 +181,10 @@ void trial_begin_return(struct mirror *mirror)
                                .confirmed = mirror->confirmed};
     label.source.is_pinned = true;
     label.source.returned_to = mirror->trial.span.revision;
+    /* The keys that differ between the two copies get new revisions. If neither is from a pin, the
+     * source's history names them, and the time shows that it is the same history. */
+    bool takes_jump = !mirror->trial.span.needs_seed && !old->source.is_pinned && old->point.time;
+    label.source.returned_from = takes_jump ? old->point : (struct feed_point){0};
     mirror_begin_return(mirror, &label);
 }
 

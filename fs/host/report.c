@@ -77,7 +77,7 @@ static struct output_position locate(const struct host *host, const struct gate_
     struct output_position position = {.cluster_id = shown->source.cluster_id,
                                        .revision = shown->durable,
                                        .through = shown->durable_through,
-                                       .returned_to = shown->source.returned_to,
+                                       .returned_to = shown->durable_return,
                                        .oldest_stored = shown->oldest_stored,
                                        .rejection = gate->rejection,
                                        .rejected_cluster_id = gate->rejected_cluster_id};

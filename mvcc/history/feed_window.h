@@ -22,7 +22,7 @@ struct feed_window {
     /* A pin that has the whole prefix as of a revision in the window; its revision is 0 if there is
      * none. It is looked for only if high has been compacted. */
     struct history_pin pin;
-    bool is_return_due; /* the next seed has the state of high, under attempts.returned */
+    bool is_return_due; /* the next state has the files of high, under attempts.returned */
     /* From the record, if the host takes returns and has one policy; otherwise zeros. */
     struct feed_attempts {
         kv_rev confirmed, base, returned;

@@ -55,9 +55,12 @@ struct copy {
     bool has_pieces_ahead;   /* of a revision that has not ended */
     struct feed_point point; /* of the unfinished seed or revision; zeros: none */
     kv_rev reserved;         /* of its trial */
-    struct buf pending;      /* its items, encoded, with this store's ids of pieces */
-    kv_rev reached;          /* not 0: it is a jump, whose next change has at least this revision */
-    struct buf folders;      /* the items of a jump that follow all others */
+    /* As in the feed_source of its BEGIN. */
+    kv_rev returned_to;
+    struct feed_point returned_from;
+    struct buf pending; /* its items, encoded, with this store's ids of pieces */
+    kv_rev reached;     /* not 0: it is a jump, whose next change has at least this revision */
+    struct buf folders; /* the items of a jump that follow all others */
     struct arrivals arrivals;
     bool had_arrivals;     /* the last writer before copy_open has recorded them */
     bool records_arrivals; /* this one does */
@@ -423,10 +426,29 @@ static enum err_code write_put(struct txn *txn, const struct feed_item *put, str
     return code ? code : txn_put_version(txn, put->key, old, &head, value, err);
 }
 
-static enum err_code write_item(struct txn *txn, const struct feed_item *item, struct err *err)
+static enum err_code write_delete(const struct copy *copy, struct txn *txn,
+                                  const struct feed_item *item, struct copy_label *label,
+                                  struct err *err)
 {
     struct head room;
     const struct head *old;
+    enum err_code code = read_head(txn, item->key, &room, &old, err);
+    if (old) {
+        undone_keys_note(&label->undone, item, copy->point.revision);
+        return txn_delete_key(txn, item->key, old, false, err);
+    }
+    if (!code && copy->keeps_history && copy_is_in_jump(copy)) {
+        index_put_tombstone(txn->batch, item->key, (struct revision){txn->main, txn->sub++},
+                            txn->time);
+        quota_charge(txn->quota, (int64_t)item->key.size);
+    }
+    return code;
+}
+
+static enum err_code write_item(const struct copy *copy, struct txn *txn,
+                                const struct feed_item *item, struct copy_label *label,
+                                struct err *err)
+{
     if (item->kind == FEED_PUT)
         return write_put(txn, item, err);
     if (item->kind == FEED_FOLDER)
@@ -439,8 +461,7 @@ static enum err_code write_item(struct txn *txn, const struct feed_item *item, s
         store_note_move(txn->store, &txn->view, &rename, txn->main);
         return ERR_OK;
     }
-    enum err_code code = read_head(txn, item->key, &room, &old, err);
-    return old ? txn_delete_key(txn, item->key, old, false, err) : code;
+    return write_delete(copy, txn, item, label, err);
 }
 
 /* Makes txn write at another revision. The items of a seed or jump each keep their own. */
@@ -462,6 +483,17 @@ static enum err_code hide_jump(struct copy *copy, struct err *err)
     return code;
 }
 
+/* Updates label for a jump to a return or from it. As after a seed, any deletion may be an undo. */
+static void note_return(const struct copy *copy, struct copy_label *label)
+{
+    if (!copy->returned_to && !label->source.returned_to)
+        return;
+    label->source.is_pinned = copy->returned_to != 0;
+    label->source.returned_to = copy->returned_to;
+    label->source.returned_from = copy->returned_from;
+    label->undone = (struct undone_keys){.unknown_through = copy->point.revision};
+}
+
 /* Writes the pending items in one batch. is_last: they end the seed or revision. */
 static enum err_code write_pending(struct copy *copy, bool is_last, struct err *err)
 {
@@ -478,13 +510,12 @@ static enum err_code write_pending(struct copy *copy, bool is_last, struct err *
             txn_move(&txn, item.point);
         if (!label.is_complete)
             txn.sub = copy->next_sub++;
-        int64_t earlier_changes = txn.sub;
-        code = write_item(&txn, &item, err);
-        if (item.kind == FEED_DELETE && txn.sub > earlier_changes) /* the key has existed */
-            undone_keys_note(&label.undone, &item, copy->point.revision);
+        code = write_item(copy, &txn, &item, &label, err);
     }
-    if (is_jump)
+    if (is_jump) {
         txn_move(&txn, copy->point);
+        note_return(copy, &label);
+    }
     if (!code && label.is_complete && copy->records_arrivals)
         code = note_arrivals(copy, &txn, err);
     if (!code && is_last && copy->replaced)
@@ -599,6 +630,8 @@ static enum err_code take(struct copy *copy, const struct feed_item *item, struc
     case FEED_BEGIN:
         copy->point = item->point;
         copy->reserved = item->trial.reserved;
+        copy->returned_to = item->source.returned_to;
+        copy->returned_from = item->source.returned_from;
         copy->reached = item->is_jump ? copy->label.point.revision + 1 : 0;
         return forget_pieces_ahead(copy, err);
     case FEED_FOLDER:
@@ -772,4 +805,9 @@ kv_rev copy_files_revision(const struct copy *copy)
 {
     const struct copy_label *label = &copy->label;
     return label->source.returned_to ? label->source.returned_to : label->point.revision;
+}
+
+bool copy_needs_seed(const struct copy *copy)
+{
+    return copy->label.source.is_pinned && !copy->label.source.returned_from.revision;
 }

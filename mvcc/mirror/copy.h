@@ -7,6 +7,7 @@
  *   - A seed is written in many batches. The copy is complete with the last one.
  *   - Memory is bounded by the keys and small values of one revision.
  *   - A jump is one batch too. That compacts the copy, so no reader can reach a state in between.
+ *   - That batch also stores whether the copy is a return, as its BEGIN says.
  *
  * Threads: one writer; readers as in store.h.
  */
@@ -43,11 +44,14 @@ struct store *copy_store(struct copy *copy);
 const struct copy_label *copy_label(const struct copy *copy);
 /* Returns the revision of the source whose files it has. After a return, its own is higher. */
 kv_rev copy_files_revision(const struct copy *copy);
+/* Returns true if not even a jump can continue it (feed_source.is_pinned). */
+bool copy_needs_seed(const struct copy *copy);
 
 /* Declares that the feed comes from another copy, whose pieces have their final ids. Both copies
  * can then continue with the feed of the source. */
 void copy_keep_piece_ids(struct copy *copy);
-/* Declares that nobody is shown the copy. A jump then compacts nothing, so it can be passed on. */
+/* Declares that nobody is shown the copy. A jump then compacts nothing, so it can be passed on.
+ * The history also gets its deletions of absent keys, for the times of their folders. */
 void copy_keep_history(struct copy *copy);
 
 /* Has a new copy record when its files arrive (arrivals.h). replaced is the copy whose place it

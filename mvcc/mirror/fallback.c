@@ -74,7 +74,8 @@ static enum err_code run_transfer(const struct transfer *transfer, struct err *e
 static struct fallback_span span_of(const struct copy *copy)
 {
     kv_rev seeded = copy_label(copy)->seeded, revision = copy_files_revision(copy);
-    return (struct fallback_span){seeded < revision ? seeded : revision, revision};
+    return (struct fallback_span){seeded < revision ? seeded : revision, revision,
+                                  copy_needs_seed(copy)};
 }
 
 /* Requires space for the fallback and for the return that is built from it. A clone shares its

@@ -16,6 +16,7 @@
 struct fallback_span {
     kv_rev oldest;   /* it has nothing that ended before this revision */
     kv_rev revision; /* of its files */
+    bool needs_seed; /* after a return to it; see copy_needs_seed */
 };
 
 /* Replaces the fallback with the files of current, which is in slot, durably. It makes a checkpoint

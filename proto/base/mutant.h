@@ -190,6 +190,7 @@
     X(ROLLOUT_IGNORES_MARK, "a feed has the changes that wait for a rollout") \
     X(ROLLOUT_ADMITS_ALL, "every feed has the target") \
     X(ROLLOUT_SHOWS_STEPS_BETWEEN, "a feed that was held has each revision that it has missed") \
+    X(RETURN_OUTLASTS_JUMP, "the jump after a return lacks the changes that were taken back") \
     X(ROLLOUT_UNDOES_EDITS, "a failed rollout restores its folder although that has changed") \
     X(ROLLOUT_AWAITS_ABSENT, "a rollout waits for an absent host without a limit") \
     X(ROLLOUT_SKIPS_BAKE, "a step does not bake") \

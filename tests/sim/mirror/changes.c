@@ -168,12 +168,14 @@ static void put_record(struct change *change, bool is_folder)
                         .xattrs = &xattr,
                         .xattr_count = below(change, 4) == 0};
     struct buf record = {0};
-    if (!is_folder && !meta.for_create)
-        return;
     meta_encode(&meta, &record);
-    put(change,
-        (struct kv_put){.key = joined(change, is_folder ? KV_DIR_PREFIX : KV_META_PREFIX, key),
-                        .value = buf_bytes(&record)});
+    struct kv_op ops[] = {
+        {.kind = KV_OP_PUT,
+         .put = {.key = joined(change, is_folder ? KV_DIR_PREFIX : KV_META_PREFIX, key),
+                 .value = buf_bytes(&record)}},
+        {.kind = KV_OP_PUT, .put.key = key}};
+    /* A missing file is created together with its record, as a mount does. */
+    apply_ops(change, ops, is_folder || meta.for_create ? 1 : 2);
     buf_release(&record);
 }
 

@@ -127,6 +127,18 @@ static void start(struct checked *checked)
                                                     .context = checked});
 }
 
+/* The gate repairs a refused stream with a seed, which hides it from the other checks. A crash can
+ * leave the received copy behind the shown one. */
+static void check_problem(const struct checked *checked)
+{
+    const struct mirror *shown = checked->shown.mirror;
+    enum err_code code = shown->problem.code;
+    require(code != ERR_INVALID && code != ERR_CORRUPT, shown->problem.text);
+    require(code != ERR_CONFLICT || checked->received->source->history ||
+                checked->received->seen.revision < copy_label(shown->current)->point.revision,
+            shown->problem.text);
+}
+
 static void turn_shown(struct checked *checked)
 {
     struct mirror *shown = checked->shown.mirror;
@@ -137,7 +149,10 @@ static void turn_shown(struct checked *checked)
     bool is_returning = shown->job_kind == JOB_RETURN;
     checked->told = 0;
     mirror_hold(shown, is_held);
+    enum err_code old_problem = shown->problem.code;
     mirror_turn(shown);
+    if (shown->problem.code != old_problem)
+        check_problem(checked);
     if (shown->change_count == change_count)
         return;
     require(!is_held, "it has changed while it was held");

@@ -170,6 +170,10 @@ static void connect_host(struct host *host)
     struct buf encoded = {0};
     struct feed_position position = mirror_connect(host->mirror, &host->feeder);
     position.takes_jumps &= !host->is_old;
+    if (host->is_old || (host->meets_old_members && below(host, 2))) {
+        position.takes_return_jumps = false;
+        position.returned_from = (struct feed_point){0};
+    }
     feed_position_encode(&position, &encoded);
     CHECK(feed_position_decode(buf_bytes(&encoded), &position));
     buf_release(&encoded);
@@ -295,6 +299,12 @@ static void check_state(struct host *host)
             "it went back without adoption");
     bool is_new = state.revision != seen->revision || state.is_connected != seen->is_connected;
     host->seeds += state.is_seeding && !seen->is_seeding;
+    uint64_t generation = state.has_copy ? copy_label(host->mirror->current)->generation : 0;
+    if (generation == host->generation) {
+        host->return_jumps += state.source.returned_to && !seen->source.returned_to;
+        host->leaving_jumps += !state.source.returned_to && seen->source.returned_to;
+    }
+    host->generation = generation;
     *seen = state;
     if (state.has_copy && (is_new || host->was_told))
         check_content(host, &state, state.is_connected && host->member);

@@ -14,6 +14,7 @@ struct host {
     struct clock *clock;
     struct checked *checked; /* NULL: it has no --check */
     bool is_old;             /* it subscribes like a host of 0.3 */
+    bool meets_old_members;  /* half of its connections have no return jumps, as with 1.2 */
 
     struct mirror *mirror; /* NULL: it is down */
     struct mirror_slots slots;
@@ -46,6 +47,9 @@ struct host {
     kv_rev reported;           /* it was durable, so a restart must not go back before it */
     kv_time reported_adoption; /* only an adoption after this time excuses that */
     uint64_t seeds;            /* how often it has begun to fetch a whole copy */
+    /* How often a jump has made its copy a return, and has ended one. */
+    uint64_t return_jumps, leaving_jumps;
+    uint64_t generation; /* of the copy, after the last step */
 };
 
 void host_init(struct host *host, struct source *source, size_t prefix, struct clock *clock);

@@ -205,6 +205,7 @@ void agents_init(struct world *world)
         } else {
             agent->host.is_old = below(world, 4) == 0;
         }
+        agent->host.meets_old_members = i % 4 == 3;
         agent->takes_tests = !agent->host.is_old && i % 3 != 2;
         trace(world, "host%zu mounts %s in group %s%s", i, prefixes[prefix], agent->group,
               agent->host.checked  ? ", with a check"
@@ -217,6 +218,8 @@ void agents_release(struct world *world)
 {
     for (size_t i = 0; i < AGENT_COUNT; i++) {
         struct agent *agent = &world->agents[i];
+        world->totals[TOTAL_RETURN_JUMPS] += agent->host.return_jumps;
+        world->totals[TOTAL_LEAVING_JUMPS] += agent->host.leaving_jumps;
         host_release(&agent->host);
         if (agent->host.checked)
             checked_release(&agent->checked);

@@ -278,6 +278,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
 const struct scenario rollout_scenario = {
     .run = run_seed,
 #define X(name, rate) #name,
-    .totals = {"confirmed", "promoted", "undone", "failed and not undone", "withdrawn", FAULTS(X)},
+    .totals = {"confirmed", "promoted", "undone", "failed and not undone", "withdrawn",
+               "jumps to a return", "jumps from a return", FAULTS(X)},
 #undef X
     .mutants = {ROLLOUT_MUTANTS(SCENARIO_MUTANT)}};

@@ -241,6 +241,88 @@ static uint64_t shown_generation(const struct fixture *fixture)
     return copy_label(fixture->checked.shown.mirror->current)->generation;
 }
 
+static void confirm_newest(struct fixture *fixture, struct rollout_record *record)
+{
+    record->confirmed = record->base = store_revision(fixture->source.newest.store);
+    store_rollout(fixture, record);
+}
+
+static void a_return_and_its_undo_are_no_seeds(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct rollout_record record;
+    uint64_t before = set_up_trial(&fixture, &record);
+    fail_attempt(&fixture, &record);
+    assert_int_equal(fixture.checked.content, before);
+    /* This one is rejected, so the shown files keep their versions through its return. */
+    uint64_t versions = host_digest(&fixture.checked.shown, DIGEST_VERSIONS);
+    begin_attempt(&fixture, &record, "rejected");
+    fail_attempt(&fixture, &record);
+    assert_int_equal(host_digest(&fixture.checked.shown, DIGEST_VERSIONS), versions);
+
+    put(&fixture, "confirmed");
+    confirm_newest(&fixture, &record);
+    assert_int_equal(host_digest(&fixture.checked.shown, DIGEST_VERSIONS),
+                     host_digest(&fixture.host, DIGEST_VERSIONS));
+    assert_false(copy_label(fixture.checked.shown.mirror->current)->source.is_pinned);
+    assert_int_equal(fixture.host.seeds, 1);
+    assert_int_equal(shown_generation(&fixture), 1);
+    tear_down(&fixture);
+}
+
+static void change_at_random(struct fixture *fixture, uint64_t count)
+{
+    for (; count; count--)
+        source_change(&fixture->source, false);
+}
+
+static void restore_base(struct fixture *fixture, const struct rollout_record *record)
+{
+    struct history_change change = {.action = HISTORY_RESTORE,
+                                    .scope = history_scope_of_directory(BYTES_LITERAL(FOLDER)),
+                                    .revision = record->base,
+                                    .has_new_times = true,
+                                    .unchanged_since =
+                                        store_revision(fixture->source.newest.store)};
+    source_append(&fixture->source,
+                  (struct entry_request){.kind = ENTRY_HISTORY, .change = change});
+}
+
+/* The simulated host compares each state with the cluster's. In the simulator of rollouts, few
+ * returns are followed by an undo before a compaction. */
+static void random_changes_are_taken_back(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct rand *rand = &fixture.rand;
+    for (unsigned run = 0; run < test_repetitions(2, 30); run++) {
+        struct rollout_record record;
+        set_up_trial(&fixture, &record);
+        rand_init(rand, run);
+        fixture.checked.accepts = NULL;
+        fixture.source.has_generations = true;
+        fail_attempt(&fixture, &record);
+        for (int round = 0; round < 6; round++) {
+            change_at_random(&fixture, 10);
+            put(&fixture, "confirmed");
+            confirm_newest(&fixture, &record);
+            for (uint64_t attempts = 1 + rand_below(rand, 2); attempts; attempts--) {
+                change_at_random(&fixture, rand_below(rand, 5));
+                begin_attempt(&fixture, &record, "on trial");
+                if (rand_below(rand, 4) == 0)
+                    host_crash(&fixture.host);
+                fail_attempt(&fixture, &record);
+            }
+            restore_base(&fixture, &record);
+            confirm_newest(&fixture, &record);
+            host_check_end(&fixture.host);
+        }
+        assert_true(fixture.host.leaving_jumps > 0);
+        tear_down(&fixture);
+    }
+}
+
 /* As with "sync --once", the change is there before the host starts. */
 static void the_first_change_after_a_start_is_no_seed(void **state)
 {
@@ -319,6 +401,8 @@ int main(void)
         cmocka_unit_test(the_files_before_a_trial_need_no_check_even_without_a_success),
         cmocka_unit_test(a_host_that_missed_its_return_and_rejects_newer_files_returns),
         cmocka_unit_test(confirmed_files_stay_if_the_next_trial_is_rejected),
+        cmocka_unit_test(a_return_and_its_undo_are_no_seeds),
+        cmocka_unit_test(random_changes_are_taken_back),
         cmocka_unit_test(the_first_change_after_a_start_is_no_seed),
         cmocka_unit_test(a_failed_check_is_repeated_until_it_passes),
         cmocka_unit_test(a_test_is_reported_with_all_its_results),

@@ -8,6 +8,7 @@
 
 #include "cluster/mirror/mirror_internal.h"
 #include "proto/level.h"
+#include "proto/meta.h"
 #include "proto/rollout.h"
 #include "tests/sim/door/sim_worker.h"
 #include "tests/sim/mirror/host.h"
@@ -23,6 +24,8 @@ static struct kv_direct member;
 static struct feeds *feeds;
 static struct host host; /* for its disks and its worker */
 static struct rollout_record record;
+static int seeds;          /* that the member has sent since the set-up */
+static bool is_old_member; /* it knows no return jumps */
 
 /* ---- the host ---- */
 
@@ -33,7 +36,10 @@ static bool is_ready(struct feed_subscriber *subscriber)
 
 static void deliver(struct feed_subscriber *subscriber, struct blob *message)
 {
+    struct feed_item item;
     (void)subscriber;
+    for (struct cursor items = cursor_of(blob_bytes(message)); feed_item_next(&items, &item);)
+        seeds += item.kind == FEED_SEED;
     mirror_receive(host.mirror, blob_bytes(message));
 }
 
@@ -67,6 +73,10 @@ static void subscribe(void)
 {
     cut_off();
     struct feed_position position = mirror_connect(host.mirror, &host.feeder);
+    if (is_old_member) {
+        position.takes_return_jumps = false;
+        position.returned_from = (struct feed_point){0};
+    }
     feeds_subscribe(feeds, &host.subscriber, BYTES_LITERAL(FOLDER), &position);
 }
 
@@ -199,6 +209,7 @@ static int set_up(void **state)
     kv_direct_other_put(&member, FOLDER "added", "added");
     try_change("bad");
     bad_time = expect_file(FOLDER "conf", "bad");
+    seeds = 0;
     return 0;
 }
 
@@ -211,6 +222,7 @@ static int tear_down(void **state)
     feeds_free(feeds);
     host_release(&host);
     kv_direct_release(&member);
+    is_old_member = false;
     return 0;
 }
 
@@ -223,6 +235,7 @@ static void expect_return(kv_rev revision)
     expect_file(FOLDER "added", NULL);
     assert_int_equal(state_of_host().durable, revision);
     assert_int_equal(state_of_host().source.returned_to, record.base);
+    assert_int_equal(state_of_host().durable_return, record.base);
     assert_false(has_fallback());
 }
 
@@ -246,10 +259,135 @@ static void a_member_sends_the_return_and_then_a_correction(void **state)
     assert_int_equal(host.mirror->change_count, change_count);
     assert_true(state_of_host().is_connected);
     try_change("corrected");
+    expect_file(FOLDER "added", "added"); /* from before the return */
     end_attempt(true);
     run(5);
     assert_false(state_of_host().source.is_pinned);
     assert_false(has_fallback());
+}
+
+/* Undoes the changes of set_up, and confirms that. */
+static void undo_and_expect_seeds(int count)
+{
+    kv_direct_other_delete(&member, FOLDER "added");
+    kv_direct_other_put(&member, FOLDER "removed", "removed");
+    record.target = kv_direct_other_put(&member, FOLDER "conf", "undone");
+    end_attempt(true);
+    run(5);
+    expect_file(FOLDER "conf", "undone");
+    expect_file(FOLDER "removed", "removed");
+    expect_file(FOLDER "added", NULL);
+    assert_false(state_of_host().source.is_pinned);
+    assert_int_equal(seeds, count);
+}
+
+static void a_return_and_the_undo_need_no_seed(void **state)
+{
+    (void)state;
+    end_attempt(false);
+    run(5);
+    lose_power();
+    reconnect();
+    undo_and_expect_seeds(0);
+}
+
+static void the_undo_after_a_return_without_a_member_needs_no_seed(void **state)
+{
+    (void)state;
+    cut_off();
+    expect_return_after(FIRST_S);
+    end_attempt(false);
+    reconnect();
+    undo_and_expect_seeds(0);
+}
+
+static void a_return_from_another_history_is_followed_by_a_seed(void **state)
+{
+    (void)state;
+    cut_off();
+    expect_return_after(FIRST_S);
+    struct copy_label label = *copy_label(host.mirror->current);
+    label.source.returned_from.time++;
+    assert_int_equal(copy_relabel(host.mirror->current, &label, NULL), ERR_OK);
+    end_attempt(false);
+    reconnect();
+    undo_and_expect_seeds(1);
+}
+
+static void an_old_member_follows_a_return_jump_with_a_seed(void **state)
+{
+    (void)state;
+    end_attempt(false);
+    run(5);
+    is_old_member = true;
+    reconnect();
+    undo_and_expect_seeds(1);
+}
+
+static void the_return_of_an_old_member_is_followed_by_a_seed(void **state)
+{
+    (void)state;
+    is_old_member = true;
+    reconnect();
+    end_attempt(false);
+    run(5);
+    expect_return(record.returned);
+    is_old_member = false;
+    reconnect();
+    undo_and_expect_seeds(2);
+}
+
+static void a_return_is_not_reported_and_keeps_the_fallback_until_it_is_durable(void **state)
+{
+    (void)state;
+    end_attempt(false);
+    while (!state_of_host().source.returned_to)
+        step(1);
+    for (int i = 0; i < 10; i++)
+        step(1);
+    assert_true(state_of_host().has_unsaved_change);
+    assert_int_equal(state_of_host().durable_return, 0);
+    assert_true(has_fallback());
+}
+
+static void put_with_mode(const char *value, uint32_t mode)
+{
+    struct buf meta = {0};
+    meta_encode(&(struct meta){.has_mode = true, .mode = mode, .has_mtime = true}, &meta);
+    struct kv_op ops[] = {
+        {.kind = KV_OP_PUT,
+         .put = {.key = BYTES_LITERAL(KV_META_PREFIX FOLDER "key"), .value = buf_bytes(&meta)}},
+        {.kind = KV_OP_PUT,
+         .put = {.key = BYTES_LITERAL(FOLDER "key"), .value = bytes_of_text(value ? value : "")}}};
+    struct kv_txn txn = {.success = ops, .success_count = value ? 2 : 1};
+    assert_true(kv_direct_other_txn(&member, &txn));
+    buf_release(&meta);
+}
+
+/* The record was written together with its file, so it names no revision. */
+static void a_record_that_returns_keeps_its_mode_and_time(void **state)
+{
+    (void)state;
+    put_with_mode("secret", 0600);
+    record.target = store_revision(member.store);
+    end_attempt(true);
+    run(5);
+    record.base = store_revision(member.store);
+    store_record();
+    put_with_mode(NULL, 0644);
+    try_change("worse");
+    end_attempt(false);
+    run(5);
+    struct kv_request request = {.kind = KV_LOOKUP,
+                                 .lookup = kv_lookup_of(BYTES_LITERAL(FOLDER "key"))};
+    const struct kv_name *name = &request.name;
+    struct meta meta;
+    assert_int_equal(store_read(copy_store(host.mirror->current), &request, 0), ERR_OK);
+    assert_int_equal(meta_decode(name->meta, &request.arena, &meta), ERR_OK);
+    assert_int_equal(meta.mode, 0600);
+    assert_int_equal(name->meta_mod_revision, record.returned);
+    assert_true(meta_times_count(&meta, name->meta_mod_revision, name->mod_revision));
+    kv_request_release(&request);
 }
 
 static void a_host_returns_if_no_new_connection_answers_its_reload(void **state)
@@ -378,6 +516,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_member_sends_the_return_and_then_a_correction),
+        TEST(a_return_and_the_undo_need_no_seed),
+        TEST(the_undo_after_a_return_without_a_member_needs_no_seed),
+        TEST(a_return_from_another_history_is_followed_by_a_seed),
+        TEST(an_old_member_follows_a_return_jump_with_a_seed),
+        TEST(the_return_of_an_old_member_is_followed_by_a_seed),
+        TEST(a_return_is_not_reported_and_keeps_the_fallback_until_it_is_durable),
+        TEST(a_record_that_returns_keeps_its_mode_and_time),
         TEST(a_host_returns_if_no_new_connection_answers_its_reload),
         TEST(after_an_answer_it_waits_longer),
         TEST(it_never_returns_to_a_failed_change),

@@ -24,8 +24,8 @@ static const struct host_report full_report = {
     .version = "0.3.0",
     .problem = "disk full"};
 
-static const struct feed_position full_position = {7,    {300, -2}, 1700000000000000000,
-                                                   true, false,     0};
+static const struct feed_position full_position = {
+    7, {300, -2}, 1700000000000000000, true, false, 0, false, {0}};
 
 static struct buf encoded;
 
@@ -234,9 +234,11 @@ static void pages_keep_their_bytes(void **state)
 static void positions_match_the_schema(void **state)
 {
     (void)state;
-    const char *hex = "080710ac0218feffffffffffffffff01208080a8b1e39fe7cb172801";
-    struct feed_position position;
-    feed_position_encode(&full_position, &encoded);
+    const char *hex = "080710ac0218feffffffffffffffff01208080a8b1e39fe7cb17280140014809500a";
+    struct feed_position position = full_position;
+    position.takes_return_jumps = true;
+    position.returned_from = (struct feed_point){9, 10};
+    feed_position_encode(&position, &encoded);
     assert_true(feed_position_decode(expect_bytes(hex), &position));
     Feed__Position message = FEED__POSITION__INIT;
     message.cluster_id = position.cluster_id;
@@ -245,6 +247,9 @@ static void positions_match_the_schema(void **state)
     message.adopted = position.adopted;
     message.wants_seed = position.wants_seed;
     message.takes_jumps = position.takes_jumps;
+    message.takes_return_jumps = position.takes_return_jumps;
+    message.returned_from = position.returned_from.revision;
+    message.returned_from_time = position.returned_from.time;
     message_append(&message.base, &encoded);
     expect_bytes(hex);
 }
@@ -283,6 +288,8 @@ static void encode_put(const struct feed_item *item)
     put.scrubbed = item->source.scrubbed;
     put.test = item->test;
     put.returned_to = item->source.returned_to;
+    put.returned_from = item->source.returned_from.revision;
+    put.returned_from_time = item->source.returned_from.time;
     put.reserved = item->trial.reserved;
     put.confirmed = item->trial.confirmed;
     put.reconnect_odds = item->trial.reconnect_odds;
@@ -323,25 +330,27 @@ static void items_match_the_schema(void **state)
     check_put((struct feed_item){.test = 7}, "3203c80107");
     check_put((struct feed_item){.is_ordinary = true}, "3203f80101");
     check_put((struct feed_item){.reverted = 7}, "3203800207");
+    check_put((struct feed_item){.source.returned_from = {7, 8}}, "3206880207900208");
     check_put((struct feed_item){.source.returned_to = 1, .trial = {2, 3, 4}},
               "320cd80101e00102e80103f00104");
-    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, 0,
-                                            false, 0},
-                                 .point = {300, -2},
-                                 .created = {3, 4},
-                                 .key = BYTES_LITERAL("/x/a"),
-                                 .to = BYTES_LITERAL("/x/b"),
-                                 .value = BYTES_LITERAL("v"),
-                                 .value_kind = FEED_VALUE_SAME,
-                                 .version = 9,
-                                 .piece_id = 10,
-                                 .offset = 11,
-                                 .barrier = 12,
-                                 .remaining = 19,
-                                 .is_exchange = true},
-              "324908ac0210feffffffffffffffff01180320042a042f782f6132042f782f623a017640"
-              "024809500a580b600c680170ffffffffffffffffff01780f8201032f782f880101900112"
-              "980113");
+    check_put(
+        (struct feed_item){
+            .source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, 0, false, 0, {0}},
+            .point = {300, -2},
+            .created = {3, 4},
+            .key = BYTES_LITERAL("/x/a"),
+            .to = BYTES_LITERAL("/x/b"),
+            .value = BYTES_LITERAL("v"),
+            .value_kind = FEED_VALUE_SAME,
+            .version = 9,
+            .piece_id = 10,
+            .offset = 11,
+            .barrier = 12,
+            .remaining = 19,
+            .is_exchange = true},
+        "324908ac0210feffffffffffffffff01180320042a042f782f6132042f782f623a017640"
+        "024809500a580b600c680170ffffffffffffffffff01780f8201032f782f880101900112"
+        "980113");
 }
 
 /* ---- validation ---- */

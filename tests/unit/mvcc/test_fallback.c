@@ -108,10 +108,12 @@ static void expect_files(struct copy *copy, kv_rev revision)
  * has the files of revision. */
 static void expect_return(kv_rev oldest, kv_rev revision)
 {
-    struct fallback_span found, expected = {oldest, revision};
+    struct fallback_span found;
     assert_ok(fallback_find(slots, current, &found, &err));
-    assert_memory_equal(&found, &expected, sizeof expected);
-    assert_memory_equal(&span, &expected, sizeof expected);
+    assert_int_equal(found.oldest, oldest);
+    assert_int_equal(found.revision, revision);
+    assert_int_equal(span.oldest, oldest);
+    assert_int_equal(span.revision, revision);
     struct copy *seed = create_copy(1, copy_label(current)->point.revision + 1);
     assert_ok(fallback_restore(slots, current, seed, 1, &err));
     expect_files(seed, revision);
