@@ -305,8 +305,10 @@ static enum err_code take_seed_item(struct mirror *mirror, const struct feed_ite
     bool is_end = item->kind == FEED_END;
     mirror->intake.seed_bytes += item->value.size;
     /* A key whose revision differs between the seed and the copy reveals another history. That test
-     * is skipped if either is pinned, because its revisions differ in the same history too. */
-    if (mirror->seed_continues_history && !label.source.is_pinned &&
+     * is skipped if either is pinned, because its revisions differ in the same history too. A gate
+     * may only have a guess for a folder: a member has no revision of one that is deleted later. */
+    bool is_guess = mirror->trial.is_gated && item->kind == FEED_FOLDER;
+    if (mirror->seed_continues_history && !is_guess && !label.source.is_pinned &&
         !copy_label(mirror->current)->source.is_pinned &&
         differences_contradict(mirror->current, item, label.point.revision))
         return refuse_older(err);

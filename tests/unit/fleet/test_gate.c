@@ -323,6 +323,36 @@ static void random_changes_are_taken_back(void **state)
     }
 }
 
+static void append_op(struct fixture *fixture, struct kv_op op)
+{
+    source_append(
+        &fixture->source,
+        (struct entry_request){.kind = ENTRY_TXN, .txn = {.success = &op, .success_count = 1}});
+}
+
+static void a_seed_passes_without_the_time_of_a_folder_that_is_deleted_later(void **state)
+{
+    (void)state;
+    static struct fixture fixture;
+    struct bytes kept = BYTES_LITERAL(FOLDER "d/a"), other = BYTES_LITERAL(FOLDER "d/b");
+    struct rollout_record record = {
+        .policy = {.steps = {{ROLLOUT_STEP_PERCENT, 100, ""}}, .step_count = 1}};
+    set_up(&fixture, LEVEL_SAFEGUARDS);
+    fixture.checked.accepts_all = true;
+    append_op(&fixture, (struct kv_op){.kind = KV_OP_PUT, .put.key = kept});
+    append_op(&fixture, (struct kv_op){.kind = KV_OP_PUT, .put.key = other});
+    append_op(&fixture, (struct kv_op){.kind = KV_OP_DELETE, .del.key = other});
+    put(&fixture, "first");
+    host_fill_disk(&fixture.host, true); /* which breaks the received copy */
+    put(&fixture, "second");
+    confirm_newest(&fixture, &record);
+    append_op(&fixture, (struct kv_op){.kind = KV_OP_DELETE, .del.key = kept});
+    host_fill_disk(&fixture.host, false);
+    run_for_a_minute(&fixture);
+    assert_int_equal(shown_generation(&fixture), 2);
+    tear_down(&fixture);
+}
+
 /* As with "sync --once", the change is there before the host starts. */
 static void the_first_change_after_a_start_is_no_seed(void **state)
 {
@@ -403,6 +433,7 @@ int main(void)
         cmocka_unit_test(confirmed_files_stay_if_the_next_trial_is_rejected),
         cmocka_unit_test(a_return_and_its_undo_are_no_seeds),
         cmocka_unit_test(random_changes_are_taken_back),
+        cmocka_unit_test(a_seed_passes_without_the_time_of_a_folder_that_is_deleted_later),
         cmocka_unit_test(the_first_change_after_a_start_is_no_seed),
         cmocka_unit_test(a_failed_check_is_repeated_until_it_passes),
         cmocka_unit_test(a_test_is_reported_with_all_its_results),
