@@ -282,6 +282,7 @@ SHORT_TESTS = \
 	tests/script/sync-haproxy \
 	tests/script/sync-local-files \
 	tests/script/sync-once \
+	tests/script/sync-once-copies \
 	tests/script/sync-preview \
 	tests/script/sync-restarts \
 	tests/script/sync-rules \
