@@ -350,6 +350,19 @@ static void a_return_is_not_reported_and_keeps_the_fallback_until_it_is_durable(
     assert_true(has_fallback());
 }
 
+static void a_host_of_an_earlier_attempt_does_not_wait_for_an_undo(void **state)
+{
+    (void)state;
+    cut_off();
+    end_attempt(false);
+    record.first = record.target = kv_direct_other_put(&member, FOLDER "conf", "worse");
+    record.returned = rollout_reserved_revision(&record);
+    record.state = ROLLOUT_UNDOING;
+    store_record();
+    reconnect();
+    expect_return(record.returned);
+}
+
 static void put_with_mode(const char *value, uint32_t mode)
 {
     struct buf meta = {0};
@@ -522,6 +535,7 @@ int main(void)
         TEST(an_old_member_follows_a_return_jump_with_a_seed),
         TEST(the_return_of_an_old_member_is_followed_by_a_seed),
         TEST(a_return_is_not_reported_and_keeps_the_fallback_until_it_is_durable),
+        TEST(a_host_of_an_earlier_attempt_does_not_wait_for_an_undo),
         TEST(a_record_that_returns_keeps_its_mode_and_time),
         TEST(a_host_returns_if_no_new_connection_answers_its_reload),
         TEST(after_an_answer_it_waits_longer),
