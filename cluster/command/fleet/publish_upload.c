@@ -295,7 +295,7 @@ enum err_code publish_upload(struct invocation *invocation, struct upload *uploa
         .guard = buf_bytes(&rollback->guard),
         .continues_guard = rollback->continues_guard};
     if (!code)
-        code = source_tree_verify(plan->source, plan->has_equal_content, err);
+        code = source_tree_verify(plan->source, err);
     if (!code)
         code = publish_policy_change(invocation, policy, &change, ret_revision, err);
     if (code == ERR_TIMEOUT)

@@ -288,15 +288,14 @@ static bool is_as_scanned(const struct source_tree *tree, const struct source_en
            is_same(&entry->status, &status);
 }
 
-enum err_code source_tree_verify(const struct source_tree *tree, const bool *is_verified,
-                                 struct err *err)
+enum err_code source_tree_verify(const struct source_tree *tree, struct err *err)
 {
     struct source_tree added = {
         .root = tree->root, .exclusions = tree->exclusions, .follows_links = tree->follows_links};
     enum err_code code = has_same_root(tree) ? ERR_OK : has_changed(tree, "", err);
     for (size_t i = 0; !code && i < tree->count; i++) {
         const struct source_entry *entry = &tree->entries[i];
-        if (!is_verified[i] && !is_as_scanned(tree, entry))
+        if (!is_as_scanned(tree, entry))
             code = has_changed(tree, entry->path, err);
         else if (S_ISDIR(entry->status.st_mode))
             code = add_children(&added, entry->path, 0, tree, err);

@@ -34,10 +34,8 @@ struct source_tree {
 };
 
 enum err_code source_tree_scan(struct source_tree *tree, struct err *err) MUST_USE;
-/* Fails if anything differs from the scan. is_verified has an item for each entry, and is set for
- * files that a read has found unchanged since the time that matters. Those are skipped. */
-enum err_code source_tree_verify(const struct source_tree *tree, const bool *is_verified,
-                                 struct err *err) MUST_USE;
+/* Fails if anything differs from the scan. */
+enum err_code source_tree_verify(const struct source_tree *tree, struct err *err) MUST_USE;
 void source_tree_release(struct source_tree *tree);
 
 /* Returns the entry with this relative path, or NULL. */
