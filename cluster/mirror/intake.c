@@ -356,7 +356,7 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
         enum err_code code = copy_relabel(mirror->current, &label, err);
         if (code)
             return code;
-        serving_tell_watches(mirror);
+        serving_tell_changes(mirror);
     }
     if (!mirror->has_unsaved_change)
         mirror->durable_through = label.point.revision;
@@ -398,7 +398,7 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
     if (is_jump)
         serving_tell_jump(mirror, since);
     else
-        serving_tell_revision(mirror, since);
+        serving_tell_changes(mirror);
     return ERR_OK;
 }
 

@@ -182,10 +182,8 @@ int64_t trial_turn(struct mirror *mirror);
 void serving_init(struct serving *serving);
 /* Returns the next deadline of a request. */
 int64_t serving_turn(struct mirror *mirror);
-/* Tells the watches of the last batch, which has changed no key. */
-void serving_tell_watches(struct mirror *mirror);
-/* Tells the observer and the watches of the revision that has followed since. */
-void serving_tell_revision(struct mirror *mirror, kv_rev since);
+/* Tells the observer and the watches of the last batch. */
+void serving_tell_changes(struct mirror *mirror);
 /* Tells them of a jump from the revision since, as one change. */
 void serving_tell_jump(struct mirror *mirror, kv_rev since);
 void serving_tell_reset(struct mirror *mirror);

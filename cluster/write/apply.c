@@ -188,7 +188,7 @@ static void tell_observer(struct applier *applier)
     for (size_t i = 0; i < count; i++) {
         const struct store_change *change = &changes[i];
         bool own = change->entry < applier->batch && items[change->entry].own;
-        store_change_tell(change, applier->observer, own);
+        store_change_tell(change, applier->observer, own, false);
     }
 }
 

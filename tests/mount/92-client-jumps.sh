@@ -4,6 +4,7 @@
 [ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/client.sh"
+need_command inotifywait
 plain=$work/plain checked=$work/checked
 export work
 start_source
@@ -34,6 +35,19 @@ for host in "$plain" "$checked"; do
     silent "listings on $host" python3 "$SRCDIR/tests/mount/cut_listing.py" "$host/$folder" "$app/$folder"
     rm -r "${app:?}/$folder"
 done
+applied
+
+say "a watcher hears that a folder was replaced in one revision"
+mkdir -p "$app/watched/current" "$app/watched/next"
+applied
+ls "$checked/watched/current"
+inotifywait -t "$WAIT_S" -e create --format %f "$checked/watched" >"$work/heard" 2>"$work/watching" &
+watcher=$!
+until_true "the watch" grep -q established "$work/watching"
+mv -T "$app/watched/next" "$app/watched/current"
+wait "$watcher" || :
+is "the new name" "$(cat "$work/heard")" current
+rm -r "$app/watched"
 applied
 
 # An undone change runs no command, and keeps inner mounts.

@@ -36,7 +36,7 @@ static void tell(struct kv_direct *direct, bool own)
     struct err err = {0};
     const struct store_change *changes = store_changes(direct->store, &count);
     for (size_t i = 0; i < count && direct->observer; i++)
-        store_change_tell(&changes[i], direct->observer, own);
+        store_change_tell(&changes[i], direct->observer, own, false);
     if (watch_hub_committed(direct->hub, &err) != ERR_OK)
         fail(&err);
 }
