@@ -68,7 +68,7 @@ def folder(w: World, n: int) -> None:
             "save by rename": repeat(100, lambda _: spit("m/f/.new", "x"), lambda _: os.rename("m/f/.new", "m/f/a")),
         }.items():
             w.row(f"{state}: 100 times {what}", FLAT, work, 3)
-        w.row(f"{state}: 10 times cp -a of its snapshot", FLAT.known(DEAD_KEYS),
+        w.row(f"{state}: 10 times cp -a of its snapshot", FLAT,
               loop(10, 'echo >m/f/kept; cp -aT "$(cat m/.fs/now)"/f out'))
         w.row(f"{state}: 10 times mv", FLAT, loop(5, "mv m/f m/g; mv m/g m/f"))
         small_rows(w, f"elsewhere, {state}")

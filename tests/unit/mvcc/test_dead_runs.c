@@ -168,7 +168,8 @@ static void results_equal_those_without_runs(void **state)
 
 static void rename_folder(struct store *store, const char *from, const char *to)
 {
-    struct kv_op op = {KV_OP_RENAME, .rename = {bytes_of_text(from), bytes_of_text(to)}};
+    struct kv_op op = {KV_OP_RENAME,
+                       .rename = {.from = bytes_of_text(from), .to = bytes_of_text(to)}};
     assert_ok(fixture_op(store, op, NULL));
 }
 
