@@ -344,7 +344,8 @@ static void a_return_is_not_reported_and_keeps_the_fallback_until_it_is_durable(
     while (!state_of_host().source.returned_to)
         step(1);
     for (int i = 0; i < 10; i++)
-        step(1);
+        mirror_turn(host.mirror);
+    assert_int_equal(host.mirror->job_kind, JOB_CHECKPOINT); /* without the usual delay */
     assert_true(state_of_host().has_unsaved_change);
     assert_int_equal(state_of_host().durable_return, 0);
     assert_true(has_fallback());
