@@ -260,8 +260,10 @@ static enum err_code overwrite(int root, const struct file_entry *entry, struct 
                                struct err *err)
 {
     int fd = openat(root, entry->path, O_WRONLY | OPEN_FLAGS);
-    if (fd < 0)
-        return fail_to_update(entry->path, err);
+    if (fd < 0) /* as if an earlier run has left this program running */
+        return unlinkat(root, entry->path, 0) == 0
+                   ? work_folder_add_with_mode(root, entry, objects, err)
+                   : fail_to_update(entry->path, err);
     enum err_code code = objects_copy(objects, entry, fd, err);
     if (!code && ftruncate(fd, (off_t)entry->size) != 0)
         code = fail_to_update(entry->path, err);

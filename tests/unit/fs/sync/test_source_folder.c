@@ -132,6 +132,20 @@ static void only_changes_are_written(void **state)
     }
 }
 
+static void a_running_program_is_replaced(void **state)
+{
+    (void)state;
+    shell("cp /bin/sh published/d/sh");
+    read_published();
+    prepare();
+    FILE *program = popen("exec source/d/sh -c ': >started; read line'", "w");
+    assert_non_null(program);
+    shell("timeout 60 sh -c 'until [ -e started ]; do sleep 0.01; done' && echo >>published/d/sh");
+    read_published();
+    prepare();
+    pclose(program);
+}
+
 static void a_new_value_keeps_the_order_of_listings(void **state)
 {
     (void)state;
@@ -242,6 +256,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_changes_are_written),
+        TEST(a_running_program_is_replaced),
         TEST(a_new_value_keeps_the_order_of_listings),
         TEST(no_modification_reaches_the_next_run),
         TEST(a_write_through_a_mapping_is_undone),
