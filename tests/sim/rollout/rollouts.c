@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/fleet/rollout/steps.h"
 #include "proto/base/mem.h"
 #include "tests/sim/rollout/world.h"
 
 #define FAULTS_MS 120000
-#define SETTLE_MS_MAX 240000 /* several rollouts, whose steps may each wait for a lost host */
+/* Several attempts, of which each may wait for a test and for a silent host. */
+#define SETTLE_MS_MAX ((int64_t)2 * (STEPS_TEST_MS + ROLLOUT_SILENCE_MS))
 
 /* Each event has the highest number of times that it happens in a minute. Promotions, aborts and
  * unsets must stay in the order of enum rollout_request. */
