@@ -162,7 +162,7 @@ def rollouts(w: World, n: int) -> None:
     w.row_of_each(member, "a rollout", FLAT.known(PINS_ALL), good)
     w.count("the quota of a rollout", FLAT.known(PINS_ALL), quota_kib() - quota, "KiB")
     w.row("rollout status", FLAT, "$P rollout status m/app", 3)
-    w.row_of_each(hosts, "a rollout that fails", FLAT, bad)
+    w.row_of_each(hosts, "a rollout that fails", FLAT, bad, 2)
 
 
 @group(300, "new files at once")
