@@ -197,9 +197,12 @@ def tools(w: World, n: int) -> None:
     w.sh("sleep 1; git -C m/g status")
     w.row("git status", LINEAR, "git -C m/g status", 2)
     w.row("git checkout that changes a tenth", LINEAR, "git -C m/g checkout -q one")
-    restic = "RESTIC_PASSWORD=x restic --no-cache --repo $OLDPWD"
-    snapshot = 'echo >m/c; cd "$(cat m/.fs/now)"/t'
-    w.sh(f"cd .; {restic}/ours init; cp -a ours theirs; cp -a m/t copy")
-    for turn in "first", "second":
-        w.row(f"{turn} restic of a snapshot", LINEAR, f"{snapshot}; {restic}/ours backup .")
-        w.compare(f"{turn} restic of a snapshot", "a local copy", Limit(4), f"cd copy; {restic}/theirs backup .")
+    restic = f"RESTIC_PASSWORD=x restic --no-cache --repo {w.folder}"
+    w.sh(f"{restic}/empty init; cp -a m/t copy; $P pin kept m/t")
+    slow = Limit(4, "restic walks each path four times, and the kernel may not cache the names of a pin")
+    for source, path, limit in ("a snapshot", "$(cat m/.fs/now)/t", Limit(4)), ("a pin", "m/t/.snapshot/kept", slow):
+        w.sh("rm -rf ours theirs; cp -a empty ours; cp -a empty theirs")
+        for turn in "first", "second":
+            name = f"{turn} restic of {source}"
+            w.row(name, LINEAR, f'echo >m/c; cd "{path}"; {restic}/ours backup "$PWD"')
+            w.compare(name, "a local folder", limit, f'cd copy; {restic}/theirs backup "$PWD"')
