@@ -141,8 +141,7 @@ static enum err_code compare_whole(struct comparer *comparer, const struct sourc
                                    struct bytes stored)
 {
     const struct source_tree *source = comparer->plan->source;
-    enum err_code code = source_tree_read(source, entry, 0, (size_t)entry->status.st_size,
-                                          &comparer->local, comparer->err);
+    enum err_code code = source_tree_peek(source, entry, &comparer->local, comparer->err);
     comparer->is_equal[entry - source->entries] = bytes_equal(buf_bytes(&comparer->local), stored);
     return code;
 }

@@ -337,7 +337,8 @@ bool source_tree_link_leads_out(const struct source_tree *tree, const struct sou
 
 /* ---- reading ---- */
 
-/* These return the number of bytes, or -1 with errno. *ret_status is from after the read. */
+/* These return the number of bytes, or -1 with errno. *ret_status, unless that is NULL, is from
+ * after the read. */
 static ssize_t read_file(const struct source_tree *tree, const char *path, uint64_t offset,
                          uint8_t *to, size_t size, struct stat *ret_status)
 {
@@ -348,7 +349,7 @@ static ssize_t read_file(const struct source_tree *tree, const char *path, uint6
     while (count > 0 && done < size &&
            (count = pread(fd, to + done, size - done, (off_t)(offset + done))) > 0)
         done += (size_t)count;
-    bool is_read = count >= 0 && fstat(fd, ret_status) == 0;
+    bool is_read = count >= 0 && (!ret_status || fstat(fd, ret_status) == 0);
     int error = errno;
     if (fd >= 0)
         close(fd);
@@ -360,25 +361,38 @@ static ssize_t read_link(const struct source_tree *tree, const char *path, uint8
                          struct stat *ret_status)
 {
     ssize_t count = readlinkat(tree->root_fd, path, (char *)to, size);
-    return get_status(tree, tree->root_fd, path, ret_status) == 0 ? count : -1;
+    return !ret_status || get_status(tree, tree->root_fd, path, ret_status) == 0 ? count : -1;
+}
+
+/* status is scratch space for a check against the scan, or NULL. */
+static enum err_code read_entry(const struct source_tree *tree, const struct source_entry *entry,
+                                uint64_t offset, size_t size, struct stat *status, struct buf *ret,
+                                struct err *err)
+{
+    buf_clear(ret);
+    /* One more byte lets readlink show that a target has become longer. */
+    uint8_t *to = buf_extend(ret, size + 1);
+    ssize_t count = S_ISLNK(entry->status.st_mode)
+                        ? read_link(tree, entry->path, to, size + 1, status)
+                        : read_file(tree, entry->path, offset, to, size, status);
+    ret->size = size;
+    if (count < 0)
+        return unreadable(tree, entry->path, err);
+    return (size_t)count == size && (!status || is_same(&entry->status, status))
+               ? ERR_OK
+               : has_changed(tree, entry->path, err);
 }
 
 enum err_code source_tree_read(const struct source_tree *tree, const struct source_entry *entry,
                                uint64_t offset, size_t size, struct buf *ret, struct err *err)
 {
-    struct stat status;
-    buf_clear(ret);
-    /* One more byte lets readlink show that a target has become longer. */
-    uint8_t *to = buf_extend(ret, size + 1);
-    ssize_t count = S_ISLNK(entry->status.st_mode)
-                        ? read_link(tree, entry->path, to, size + 1, &status)
-                        : read_file(tree, entry->path, offset, to, size, &status);
-    ret->size = size;
-    if (count < 0)
-        return unreadable(tree, entry->path, err);
-    return (size_t)count == size && is_same(&entry->status, &status)
-               ? ERR_OK
-               : has_changed(tree, entry->path, err);
+    return read_entry(tree, entry, offset, size, &(struct stat){0}, ret, err);
+}
+
+enum err_code source_tree_peek(const struct source_tree *tree, const struct source_entry *entry,
+                               struct buf *ret, struct err *err)
+{
+    return read_entry(tree, entry, 0, (size_t)entry->status.st_size, NULL, ret, err);
 }
 
 static bool is_portable_xattr(struct bytes name)

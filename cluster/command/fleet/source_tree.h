@@ -53,6 +53,10 @@ bool source_tree_link_leads_out(const struct source_tree *tree, const struct sou
 enum err_code source_tree_read(const struct source_tree *tree, const struct source_entry *entry,
                                uint64_t offset, size_t size, struct buf *ret,
                                struct err *err) MUST_USE;
+/* Replaces ret by all of a file or link, and saves a system call: it may leave it to
+ * source_tree_verify to notice a change. So compare the result, but do not upload it. */
+enum err_code source_tree_peek(const struct source_tree *tree, const struct source_entry *entry,
+                               struct buf *ret, struct err *err) MUST_USE;
 /* Sets the extended attributes of ret, in arena. Security labels belong to a host, and are left
  * out. */
 enum err_code source_tree_read_xattrs(const struct source_tree *tree,
