@@ -18,6 +18,7 @@
 #define COPIES_NAMED_MAX 5
 #define DISTANT_NAMED_MAX 5
 #define DISTANT_READ_MAX 100 /* commands, including those of other sessions */
+#define DISTANT_SPAN_MAX 256 /* revisions of a command; more would only make its count exact */
 
 static void print_selection(const struct undo_advice *advice, const char *purpose,
                             struct undo_selection selection)
@@ -197,15 +198,18 @@ struct distant_commands {
 };
 
 /* The line is escaped also for a pipe, where a part of a file's name could pass for an offer. */
-static void name_command(const struct undo_advice *advice, const struct log_entry *net,
+static void name_command(const struct undo_advice *advice, const struct command_entry *entry,
                          struct buf *ret)
 {
+    const struct log_entry *net = &entry->net;
     struct buf line = {0};
     buf_append_format(&line, "    revision %" PRId64 " (", net->revision);
     buf_append(&line, describe_program(&net->note.author));
     buf_append_format(&line, ") %s ", describe_kind(net->changes[0].kind));
     describe_change(&advice->invocation->location, &net->changes[0], &line);
-    if (net->change_count > 1)
+    if (entry->is_partial)
+        buf_append_format(&line, ", and made more changes");
+    else if (net->change_count > 1)
         buf_append_format(&line, ", and made %zu more change%s", net->change_count - 1,
                           net->change_count > 2 ? "s" : "");
     terminal_escape(buf_bytes(&line), TERMINAL_NAME, ret);
@@ -223,6 +227,7 @@ static void add_distant(const struct undo_advice *advice, struct revision_run re
     struct command_query query = undo_query(undo);
     query.since = revisions.first - 1;
     query.until = revisions.last;
+    query.span_max = DISTANT_SPAN_MAX;
     struct command_log *log = command_log_new(undo->client, &query);
     while (!distant->is_incomplete) {
         const struct command_entry *entry = NULL;
@@ -234,7 +239,8 @@ static void add_distant(const struct undo_advice *advice, struct revision_run re
             continue;
         distant->is_incomplete = ++distant->named_count > DISTANT_NAMED_MAX;
         if (!distant->is_incomplete)
-            name_command(advice, &entry->net, &distant->lines);
+            name_command(advice, entry, &distant->lines);
+        distant->is_incomplete |= entry->is_partial;
     }
     command_log_free(log);
 }
