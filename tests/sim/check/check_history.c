@@ -221,8 +221,6 @@ static bool was_refused_unproposed(const struct world *world, const struct opera
 {
     const struct kv_request *request = &operation->request;
     bool needs_room = request->kind == KV_TXN || request->kind == KV_LEASE_GRANT || request->kind == KV_HISTORY_CHANGE;
-    if (operation->code == ERR_NOT_CAPABLE)     /* a restore, pin or scrub */
-        return operation->level < LEVEL_MOUNTS && request->number == 0;
     return operation->code == ERR_NO_SPACE && needs_room && request->number == 0 &&
            request->revision == 0 && world->was_full;
 }

@@ -155,7 +155,7 @@ static void check_hand_over(struct world *world, const struct sim_host *host,
 {
     const struct common *common = &host->node->common;
     bool is_due = raft_role(common->raft) == RAFT_LEADER && space_is_short(&host->node->space) &&
-                  !common->stopping && common->membership.level >= LEVEL_GENERATIONS;
+                  !common->stopping;
     struct raft_status status = {0};
     if (is_due)
         raft_status(common->raft, &status);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "proto/base/check.h"
+#include "proto/level.h"
 
 uint64_t faults_below(struct world *world, uint64_t bound) { return rand_below(&world->rand, bound); }
 
@@ -91,6 +92,18 @@ static void cut_everyones_power(struct world *world)
         }
     if (has_cut)
         faults_count(world, WORLD_everyone_lost_power);
+}
+
+/* Members refuse a peer below LEVEL_SERVED, so all are upgraded at once. They are killed, and their logs may differ. */
+static void upgrade_everyone(struct world *world)
+{
+    world->old_until_ns = 0;
+    for (size_t i = 0; i < world->host_count; i++) {
+        if (sim_host_runs(&world->hosts[i]))
+            faults_go_down(world, &world->hosts[i], faults_below(world, 2));
+        world->hosts[i].level = LEVEL_KNOWN;
+    }
+    faults_count(world, WORLD_cold_upgrades);
 }
 
 static void die_in_io(struct world *world)
@@ -473,8 +486,11 @@ void faults_step(struct world *world)
     ambush_step(world);
     squeeze_step(world);
     slow_step(world);
-    if (!world->is_healed && due(world->next_fault_ns, world))
-        next_fault(world);
+    if (world->is_healed || !due(world->next_fault_ns, world))
+        return;
+    if (world->old_until_ns && due(world->old_until_ns, world))
+        upgrade_everyone(world);
+    next_fault(world);
 }
 
 /* ---- healing ---- */
@@ -576,6 +592,8 @@ static void mend_all(struct world *world)
     memset(world->cut, 0, sizeof world->cut);
     world->flapping.next_ns = INT64_MAX;
     squeeze_end(world);
+    if (world->old_until_ns)
+        upgrade_everyone(world);
     for (size_t i = 0; i < world->host_count; i++)
         begin_to_heal(world, &world->hosts[i]);
 }

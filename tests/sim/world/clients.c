@@ -7,6 +7,7 @@
 #include "cluster/member/node_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "proto/level.h"
 #include "tests/sim/world/sim_model.h"
 
 #define NOWHERE_NS (20 * NS_PER_MS)     /* before a client looks again for a member that is up */
@@ -259,9 +260,11 @@ static enum operation_kind draw_kind(struct world *world, struct client *client)
         return OP_PUT;
     if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, compactions))
         return OP_COMPACT;
-    if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, scrubs))
+    /* Older programs had no scrubs, restores and pins. */
+    bool has_past = !world->old_until_ns || PARAM(world->params, old_level) >= LEVEL_MOUNTS;
+    if (has_past && (int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, scrubs))
         return OP_SCRUB;
-    if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, past))
+    if (has_past && (int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, past))
         return past_draw_kind(world, client);
     if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, leases)) {
         uint64_t drawn = rand_below(&client->rand, 24);
@@ -413,7 +416,7 @@ static void ask(struct world *world, struct client *client, struct sim_host *hos
     operation->newest = store_revision(node_store(host->node));
     operation->reopenings = host->node->reopen.times;
     operation->store_changed = is_reopening(host);
-    operation->level = host->node->proposer.level;
+    operation->level = host->level;
     if (operation->tag % 5) {
         operation->author = (struct author){.has_uid = true, .uid = (uint32_t)operation->tag};
         snprintf(operation->author.program, sizeof operation->author.program, "client-%u", (unsigned)(uint8_t)client->number);

@@ -363,8 +363,7 @@ void sim_host_init(struct sim_host *host, const struct sim_host_options *options
 {
     *host = (struct sim_host){
         .number = options->number,
-        .level = options->is_old ? LEVEL_FIRST : LEVEL_KNOWN,
-        .was_old = options->is_old,
+        .level = LEVEL_KNOWN,
         .state = HOST_DOWN,
         .world_now_ns = options->world_now_ns,
         .net = options->net,

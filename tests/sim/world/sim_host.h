@@ -68,7 +68,7 @@ struct sim_host {
     struct former *former;              /* of its owner, if it was recovered */
     unsigned level;             /* the highest one that its program knows (proto/level.h) */
     bool read_leases;           /* see node_options */
-    bool was_old;               /* it began without levels, and no other one is in use yet */
+    bool was_old;               /* it began with an older program, and LEVEL_KNOWN is not in use yet */
     struct home_memory *memory; /* NULL: LevelDB in folder */
     char *folder;
     struct sim_folder *durable; /* what of it a loss of power leaves; NULL in memory */
@@ -128,7 +128,6 @@ struct sim_host_options {
     uint64_t message_size_max;  /* these four: see node_options */
     size_t inflight_messages_max;
     uint64_t inflight_bytes_max, uncommitted_bytes_max;
-    bool is_old;                /* its program knows no levels, until it is upgraded at a restart */
     const char *folder;         /* of LevelDB; NULL: in memory */
     struct trace *trace;        /* may be NULL */
 };

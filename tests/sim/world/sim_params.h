@@ -78,7 +78,7 @@
     X(joining, 0, 1000, "of 1000 hosts that come, those that ask to join and to vote by themselves")\
     X(io_error, 0, 40, "of a call that is no flush")                                               \
     X(stop, 0, 100, "one is asked to end")                                                         \
-    X(old, 0, 1000, "of 1000 first members, those whose program knows no levels, until a restart") \
+    X(old, 0, 1000, "of 1000 first members, those whose program knows LEVEL_SERVED, until a restart") \
     X(large_bytes, 0, 24000, "at most, of values where the quota is 1 MiB; 0: the default quota") \
     X(move, 0, 30, "a host starts at a new address")                                               \
     X(store_error, 0, 100, "of the disk under a store")                                            \
@@ -102,7 +102,9 @@
     X(bulk_clients, 0, 0, "large writes at a time, of one copy")                                   \
     X(bulk_kib, 0, 0, "of each")                                                                   \
     X(rot, 0, 200, "of values or a table, which checksums reveal")                                 \
-    X(verify, 0, 40, "an operator runs it")
+    X(verify, 0, 40, "an operator runs it")                                                        \
+    X(old_logs, 0, 800, "chance, of 1000, that all begin below LEVEL_SERVED, and upgrade at once") \
+    X(old_level, 0, 7, "that their programs know")
 
 /* With a small quota one key has values of this size: some written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000

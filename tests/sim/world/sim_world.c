@@ -94,6 +94,16 @@ const struct membership *world_membership(struct world *world)
     return newest;
 }
 
+/* Returns the level that the first program of the newest host knows. */
+static unsigned draw_level(struct world *world)
+{
+    if (world->old_until_ns)
+        return (unsigned)PARAM(world->params, old_level);
+    bool is_old = world->host_count <= (size_t)PARAM(world->params, members) &&
+                  (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, old);
+    return is_old ? LEVEL_SERVED : LEVEL_KNOWN;
+}
+
 struct sim_host *world_new_host(struct world *world)
 {
     if (world->host_count == WORLD_HOSTS_MAX)
@@ -116,13 +126,13 @@ struct sim_host *world_new_host(struct world *world)
         .inflight_messages_max = (size_t)PARAM(world->params, inflight),
         .inflight_bytes_max = (uint64_t)PARAM(world->params, inflight_bytes),
         .uncommitted_bytes_max = sim_uncommitted_bytes(world->params),
-        .is_old = world->host_count <= (size_t)PARAM(world->params, members) &&
-                  (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, old),
         .folder = folder,
         .trace = world->trace,
     };
     sim_host_init(host, &options);
     free(folder);
+    host->level = draw_level(world);
+    host->was_old = host->level < LEVEL_KNOWN;
     if (PARAM(world->params, slow_run))
         host->segment_size = SEGMENT_SIZE_SMALL;
     int64_t wrong = PARAM(world->params, clock_rate);
@@ -159,7 +169,7 @@ bool world_start_host(struct world *world, struct sim_host *host)
     size_t count = known_hosts(world, known);
     if (host->join)
         joiners_prepare(world, host);
-    if (host->counters.starts && host->level < LEVEL_KNOWN && rand_below(&world->rand, 2))
+    if (host->counters.starts && host->level == LEVEL_SERVED && rand_below(&world->rand, 2))
         host->level = LEVEL_KNOWN;
     host->read_leases = (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, read_leases);
     bool started =
@@ -285,6 +295,8 @@ void world_init(struct world *world, const struct sim_params *params, struct tra
     struct membership_member members[WORLD_HOSTS_MAX];
     size_t count = (size_t)PARAM(params, members);
     bool forms = (int64_t)rand_below(&world->rand, 1000) < PARAM(params, forming);
+    if ((int64_t)rand_below(&world->rand, 1000) < PARAM(params, old_logs))
+        world->old_until_ns = world->now_ns + faults_ms(world, 1000, 20000);
     for (size_t i = 0; i < count; i++) {
         CHECK(world_new_host(world));
         world->hosts[i].forms = forms;

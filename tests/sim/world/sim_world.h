@@ -36,7 +36,7 @@
     X(formings) X(emptied_voters) X(asks_granted) X(asks_refused) X(silent_flips) X(fenced)        \
     X(rebuilt_stores) X(elections) X(lease_renewals) X(lease_expiries)         \
     X(hung_flushes) X(slow_runs) \
-    X(upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
+    X(upgrades) X(cold_upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
     X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
     X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
     X(squeezes) X(stalled_backups) X(disk_compactions) \
@@ -86,6 +86,7 @@ struct world {
     bool needs_snapshot;        /* then: progress has to wait for one */
     uint64_t core;              /* of the healed: who is good and connected, a bit each */
     int64_t next_fault_ns;
+    int64_t old_until_ns;       /* all hosts write old logs, until the first fault after this; 0: they do not */
     struct {
         uint64_t from, to;
         int64_t period_ns, next_ns;     /* INT64_MAX: nothing flaps */
