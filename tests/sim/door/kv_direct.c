@@ -74,9 +74,8 @@ struct blob *kv_direct_encode_write(struct kv_direct *direct, const struct kv_re
         entry.kind = ENTRY_HISTORY;
         entry.change = *request->change;
     }
-    if (direct->status.level >= LEVEL_MOUNTS)
-        note_encode(&(struct note){.host = BYTES_LITERAL("direct"),
-                                   .author = request->author ? *request->author : (struct author){0}}, &author);
+    note_encode(&(struct note){.host = BYTES_LITERAL("direct"),
+                               .author = request->author ? *request->author : (struct author){0}}, &author);
     entry.author = buf_bytes(&author);
     struct blob *payload = encode(direct, &entry);
     buf_release(&author);
@@ -87,8 +86,6 @@ static enum err_code run_txn(struct kv_direct *direct, struct kv_request *reques
 {
     struct store_result result = {0};
     enum err_code code = request->kind == KV_TXN ? kv_validate_txn(&request->txn, &request->err) : ERR_OK;
-    if (request->kind != KV_TXN && direct->status.level < LEVEL_MOUNTS)
-        code = err_set(&request->err, ERR_NOT_CAPABLE, "the level is too low");
     if (code != ERR_OK)
         return code;
     direct->writes++;
@@ -132,8 +129,7 @@ static enum err_code run_lease_write(struct kv_direct *direct, struct kv_request
                                                                              : ENTRY_LEASE_RENEW,
                                   .lease = request->lease};
     struct store_result result = {0};
-    if (direct->status.level >= LEVEL_MOUNTS)
-        entry.lease_owner = request->lease.owner;
+    entry.lease_owner = request->lease.owner;
     if (entry.kind == ENTRY_LEASE_GRANT && entry.lease.id == 0)
         entry.lease.id = FIRST_LEASE + (int64_t)direct->index;
     apply(direct, &entry, true, &result);
@@ -397,17 +393,17 @@ enum err_code kv_direct_init_on(struct kv_direct *direct, struct backend *backen
     return ERR_OK;
 }
 
-void kv_direct_set_level(struct kv_direct *direct, unsigned level)
+static void raise_level(struct kv_direct *direct)
 {
     struct entry entry = {.term = 1, .index = ++direct->index, .type = ENTRY_CONF_CHANGE_V2};
     struct buf membership = {0};
     struct err err = {0};
-    wire_put_u64(&membership, LEVEL_FIELD, level);
+    wire_put_u64(&membership, LEVEL_FIELD, LEVEL_KNOWN);
     store_begin(direct->store);
     if (store_apply_configuration(direct->store, &entry, buf_bytes(&membership), &err) != ERR_OK ||
         store_commit(direct->store, &err) != ERR_OK)
         fail(&err);
-    direct->status.level = level;
+    direct->status.level = LEVEL_KNOWN;
     buf_release(&membership);
 }
 
@@ -418,6 +414,7 @@ void kv_direct_init(struct kv_direct *direct)
     if (kv_direct_init_on(direct, backend_memory_open(memory), &err) != ERR_OK)
         fail(&err);
     direct->memory = memory;
+    raise_level(direct);
 }
 
 void kv_direct_release(struct kv_direct *direct)
@@ -461,7 +458,7 @@ void kv_direct_expire(struct kv_direct *direct, int64_t lease)
 {
     struct entry_request entry = {.kind = ENTRY_LEASE_REVOKE, .lease.id = lease};
     struct store_result result = {0};
-    entry.lease_owner = direct->status.level >= LEVEL_MOUNTS;   /* any owner will do */
+    entry.lease_owner = 1;   /* any owner will do */
     apply(direct, &entry, false, &result);
     CHECK(result.code == ERR_OK);
     arena_release(&result.arena);

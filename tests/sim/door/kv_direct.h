@@ -37,13 +37,11 @@ struct kv_direct {
     struct kv_status status;            /* what kv_status_get says, beside ids and revisions */
 };
 
-/* A new store in memory. */
+/* A new store in memory, at LEVEL_KNOWN. */
 void kv_direct_init(struct kv_direct *direct);
 /* On a store that exists or is made; backend is taken. Codes as store_open. */
 enum err_code kv_direct_init_on(struct kv_direct *direct, struct backend *backend, struct err *err)
     MUST_USE;
-/* Raises the level of the store, which begins at LEVEL_FIRST. */
-void kv_direct_set_level(struct kv_direct *direct, unsigned level);
 /* The queue must be empty; watches end with CLOSING. */
 void kv_direct_release(struct kv_direct *direct);
 

@@ -232,8 +232,7 @@ static void change_history(struct change *change, enum history_action action)
     source_append(change->source, (struct entry_request){.kind = ENTRY_HISTORY, .change = request});
 }
 
-/* Undoes two recent revisions. The entry changes nothing below LEVEL_UNDO, or if a later change
- * overlaps with them. */
+/* Undoes two recent revisions. The entry changes nothing if a later change overlaps with them. */
 static void undo(struct change *change)
 {
     kv_rev last = store_revision(change->source->newest.store) - (kv_rev)below(change, 3);

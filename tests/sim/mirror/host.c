@@ -7,7 +7,6 @@
 #include "cluster/mirror/mirror_internal.h"
 #include "mvcc/store/scrub.h"
 #include "proto/base/hash.h"
-#include "proto/level.h"
 #include "proto/pieces.h"
 #include "tests/sim/mirror/checked.h"
 
@@ -115,10 +114,6 @@ static void send_message(struct feed_subscriber *subscriber, struct blob *messag
     bool has_outer = memmem(message->data, message->size, secret, sizeof secret) ||
                      memmem(message->data, message->size, OUTER_WORD, strlen(OUTER_WORD));
     require(!has_outer || host->prefix == PREFIX_COUNT - 1, host, "bytes from outside were sent");
-    struct feed_item item;
-    for (struct cursor items = cursor_of(blob_bytes(message));
-         host->is_old && feed_item_next(&items, &item);)
-        require(!item.is_jump && !item.source.is_pinned, host, "an item is unknown to 0.3");
     require(is_ready(subscriber), host, "a message was sent to a connection that is not ready");
     host->messages[host->message_count++] = blob_ref(message);
 }
@@ -169,8 +164,7 @@ static void connect_host(struct host *host)
 {
     struct buf encoded = {0};
     struct feed_position position = mirror_connect(host->mirror, &host->feeder);
-    position.takes_jumps &= !host->is_old;
-    if (host->is_old || (host->meets_old_members && below(host, 2))) {
+    if (host->meets_old_members && below(host, 2)) {
         position.takes_return_jumps = false;
         position.returned_from = (struct feed_point){0};
     }
@@ -363,8 +357,6 @@ void host_check_end(struct host *host)
                 tree_digest(source, run_direct, prefixes[host->prefix], detail),
             host, "it differs from its source at the end");
     require(status.is_guarded == host->source->is_guarded, host, "private keys are not private");
-    require((status.level >= LEVEL_GENERATIONS) == host->source->has_generations, host,
-            "it is wrong about the generations of its source");
     require(status.key_count || count_pieces(host) == 0, host, "it keeps an unused piece");
 }
 

@@ -13,7 +13,6 @@ struct host {
     size_t prefix; /* an index of prefixes */
     struct clock *clock;
     struct checked *checked; /* NULL: it has no --check */
-    bool is_old;             /* it subscribes like a host of 0.3 */
     bool meets_old_members;  /* half of its connections have no return jumps, as with 1.2 */
 
     struct mirror *mirror; /* NULL: it is down */

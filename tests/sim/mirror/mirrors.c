@@ -86,7 +86,6 @@ static void inject(struct run *run, enum fault fault)
         source->is_guarded = !source->is_guarded;
         break;
     default:
-        source->has_generations = true; /* the members were upgraded during this pause */
         run->time.now_ns += (int64_t)below(run, 2 * MIRROR_HISTORY_S) * NS_PER_S;
         break;
     }
@@ -144,7 +143,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
                                .del = {.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("0")}};
     (void)is_verbose;
     rand_init(&run.rand, seed);
-    source_init(&run.source, &run.rand, LEVEL_MOUNTS);
+    source_init(&run.source, &run.rand, false);
     scenario_clock_init(&run.time, run.source.clock);
     for (size_t i = 0; i < HOST_COUNT; i++)
         host_init(&run.hosts[i], &run.source, i < PREFIX_COUNT ? i : 0, &run.time.clock);

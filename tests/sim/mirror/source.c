@@ -223,8 +223,6 @@ void source_run_member(struct source *source, struct source_member *member, size
     member->direct.hold_reads = member->has_quorum && member->applied < source->count;
     member->direct.status.is_guarded = source->is_guarded;
     member->direct.status.scrub_revision = store_scrub_get(member->direct.store).requested.floor;
-    if (!source->has_rollouts)
-        member->direct.status.level = source->has_generations ? LEVEL_GENERATIONS : LEVEL_MOUNTS;
     feeds_set_adoptions(member->feeds, source->adoptions);
     kv_direct_turn(&member->direct);
     feeds_turn(member->feeds, now_ms);
@@ -233,7 +231,6 @@ void source_run_member(struct source *source, struct source_member *member, size
 static void open_direct(const struct source *source, struct kv_direct *direct)
 {
     kv_direct_init(direct);
-    kv_direct_set_level(direct, source->level);
     direct->status.cluster_id = source->cluster_id;
 }
 
@@ -281,12 +278,11 @@ void source_adopt(struct source *source)
     source->adoptions = (struct feed_adoptions){source->clock, source->clock};
 }
 
-void source_init(struct source *source, struct rand *rand, unsigned level)
+void source_init(struct source *source, struct rand *rand, bool has_rollouts)
 {
     *source = (struct source){.rand = rand,
                               .log = mem_xalloc(SOURCE_LOG_MAX * sizeof *source->log),
-                              .level = level,
-                              .has_rollouts = level >= LEVEL_ROLLOUTS,
+                              .has_rollouts = has_rollouts,
                               .cluster_id = 1,
                               .next_piece = 1};
     start(source);

@@ -7,7 +7,6 @@
 #include "cluster/fleet/feeds.h"
 #include "proto/base/rand.h"
 #include "proto/kv_pb.h"
-#include "proto/level.h"
 #include "tests/sim/door/kv_direct.h"
 
 #define SOURCE_MEMBERS 2
@@ -50,16 +49,13 @@ struct source {
     unsigned history; /* counts the restores, recoveries and rollbacks */
     kv_time clock;    /* from which the stamps of new entries are taken */
     struct feed_adoptions adoptions;
-    unsigned level;
     bool has_rollouts;
     void (*appended)(struct source *source); /* is called after each entry; may be NULL */
-    /* The first two are what members report to their hosts: that the keys of etcd's clients are
-     * private, and that they have LEVEL_GENERATIONS. The third is true if the cluster kept its id
-     * when it last went back. */
-    bool is_guarded, has_generations, was_rolled_back;
+    bool is_guarded;      /* members tell their hosts that the keys of etcd's clients are private */
+    bool was_rolled_back; /* the cluster kept its id when it last went back */
 };
 
-void source_init(struct source *source, struct rand *rand, unsigned level);
+void source_init(struct source *source, struct rand *rand, bool has_rollouts);
 void source_release(struct source *source);
 
 /* Appends an entry. If the store refuses it, it stays in the log without an effect. */

@@ -126,15 +126,12 @@ static void report(struct agent *agent, const struct gate_state *state)
                                          .tested = agent->tested,
                                          .rejection = state->rejection,
                                          .rejected_cluster_id = state->rejected_cluster_id};
-    (void)snprintf(entry->report.version, sizeof entry->report.version, "%s",
-                   agent->host.is_old ? "0.3.0" : "0.4.0");
     if (state->mirror.problem)
         (void)snprintf(entry->report.problem, sizeof entry->report.problem, "%s",
                        state->mirror.problem);
-    if (agent->takes_tests)
-        self_test_report(state, false, &entry->report);
+    self_test_report(state, false, &entry->report);
     agent->tested = entry->report.tested;
-    if (agent->takes_tests && mirror_note_report(agent->host.mirror, &entry->report))
+    if (mirror_note_report(agent->host.mirror, &entry->report))
         host_disconnect(&agent->host);
     agent->report_ms = now_ms(world) + (int64_t)below(world, 400);
 }
@@ -202,15 +199,10 @@ void agents_init(struct world *world)
         if (below(world, 3) == 0) {
             checked_init(&agent->checked, &agent->host);
             agent->checked.accepts = accepts;
-        } else {
-            agent->host.is_old = below(world, 4) == 0;
         }
         agent->host.meets_old_members = i % 4 == 3;
-        agent->takes_tests = !agent->host.is_old && i % 3 != 2;
         trace(world, "host%zu mounts %s in group %s%s", i, prefixes[prefix], agent->group,
-              agent->host.checked  ? ", with a check"
-              : agent->host.is_old ? ", with 0.3"
-                                   : "");
+              agent->host.checked ? ", with a check" : "");
     }
 }
 

@@ -124,8 +124,7 @@ static void inject(struct world *world, enum fault fault)
         operator_request(world, ROLLOUT_REQUEST_PROMOTE + (fault - FAULT_promotions));
         break;
     case FAULT_restarts:
-        if (source->level >= LEVEL_RESTARTS)
-            operator_request(world, ROLLOUT_REQUEST_RESTART);
+        operator_request(world, ROLLOUT_REQUEST_RESTART);
         break;
     case FAULT_full_members:
         world->is_full = below(world, 4) == 0;
@@ -237,8 +236,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     rand_init(&world->rand, seed);
     /* The policy is on "/p/", or in a quarter of the runs on "/p/d/". */
     world->folder = below(world, 4) == 0;
-    source_init(&world->source, &world->rand, seed % 2 ? LEVEL_ROLLOUTS : LEVEL_RESTARTS);
-    world->source.has_generations = true;
+    source_init(&world->source, &world->rand, true);
     scenario_clock_init(&world->time, world->source.clock);
     report_table_init(&world->reports, 1);
     judge_init(world);
@@ -260,9 +258,8 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     for (int attempt = 0; attempt < 2; attempt++) {
         operator_poison(world, true);
         operator_poison(world, false);
-        /* From this level on, two writes that cancel each other do not count as a change. */
-        if (world->source.level >= LEVEL_SAFEGUARDS)
-            operator_request(world, ROLLOUT_REQUEST_RETRY);
+        /* Two writes that cancel each other do not count as a change. */
+        operator_request(world, ROLLOUT_REQUEST_RETRY);
         settle(world, judge_is_settled, "the rollout of a good change does not end");
     }
     judge_require(world, !has_poison(&world->source.newest.kv, run_direct, false),

@@ -16,7 +16,6 @@
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
 #include "proto/history_edit.h"
-#include "proto/level.h"
 #include "proto/meta.h"
 #include "tests/sim/door/kv_direct.h"
 #include "tests/sim/mirror/scenario.h"
@@ -353,7 +352,6 @@ static void start(struct run *run)
 {
     struct kv_status status;
     kv_direct_init(&run->direct);
-    kv_direct_set_level(&run->direct, one_in(run, 2) ? LEVEL_ROLLOUTS : LEVEL_SAFEGUARDS);
     scenario_clock_init(&run->time, run->direct.clock);
     run->direct.status.member_id = run->direct.status.leader_id = run->direct.status.raft_term = 1;
     kv_status_get(&run->direct.kv, &status);

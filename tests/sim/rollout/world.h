@@ -39,7 +39,6 @@ struct agent {
     struct member_key id;
     const char *group;
     enum { AGENT_UNENROLLED, AGENT_RUNNING, AGENT_SWITCHED_OFF } state;
-    bool takes_tests; /* otherwise it reports like a host of 0.4 */
     uint64_t tested;
     bool is_broken; /* its command fails on any state */
     void (*forward_change)(struct kv_observer *observer, const struct kv_changed *changed);

@@ -1,6 +1,5 @@
 /* One real store with its feeds and the leader's engine. Members differ only in the reports that
  * they have. A write of the leader takes one tick, so those of users can overtake it. */
-#include "proto/level.h"
 #include "tests/sim/service/site.h"
 
 #define ENGINE_POLL_MS 750 /* less often than in a member, which makes a run cheaper */
@@ -137,7 +136,6 @@ void cluster_init(struct site *site)
 {
     struct kv_status *status = &site->store.status;
     kv_direct_init(&site->store);
-    kv_direct_set_level(&site->store, LEVEL_RESTARTS);
     status->cluster_id = status->member_id = status->leader_id = 1;
     status->has_quorum = true;
     scenario_clock_init(&site->time, site->store.clock);

@@ -10,6 +10,7 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
+#include "proto/level.h"
 #include "tests/sim/door/sim_worker.h"
 #include "wal/disk.h"
 #include "tests/sim/door/home_memory.h"
@@ -22,7 +23,7 @@ struct fixture {
     struct home_memory *home;
     struct sim_worker worker;
     struct sim_clock clock;
-    unsigned level;             /* that its program knows (proto/level.h); 0: that of the first release */
+    unsigned level;             /* that its program knows (proto/level.h) */
     struct node *node;
     struct trace trace;
     bool tracing;
@@ -93,11 +94,12 @@ static inline void start(struct fixture *fixture)
     settle(fixture);
 }
 
-static inline int setup_member_of(void **state, size_t count)
+static inline int setup_member_of(void **state, size_t count, unsigned level)
 {
     const struct membership_member members[] = {{.id = MEMBER_ID}, {.id = 8}, {.id = 9}};
     struct fixture *fixture = mem_xzalloc(sizeof *fixture);
     struct err err;
+    fixture->level = level;
     fixture->trace.write = collect;
     fixture->folder = test_folder_new();
     assert_ok(disk_posix_new(fixture->folder, &fixture->disk, &err));
@@ -117,8 +119,8 @@ static inline int setup_member_of(void **state, size_t count)
     return 0;
 }
 
-static inline int setup(void **state) { return setup_member_of(state, 1); }
-static inline int setup_of_three(void **state) { return setup_member_of(state, 3); }
+static inline int setup(void **state) { return setup_member_of(state, 1, LEVEL_KNOWN); }
+static inline int setup_of_three(void **state) { return setup_member_of(state, 3, LEVEL_KNOWN); }
 
 /* Of a member that was killed. */
 static inline void lose_what_is_not_durable(struct fixture *fixture)

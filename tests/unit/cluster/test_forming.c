@@ -551,20 +551,48 @@ static void the_level_waits_for_the_last_member(void **state)
     begin(14);
     for (uint64_t i = 1; i <= 3; i++) {
         format_first(i, 3);
-        places[i].host.level = LEVEL_FIRST;
+        places[i].host.level = LEVEL_SERVED;
         up(i);
     }
     assert_true(run_until(has_leader));
     restart_with(1, LEVEL_KNOWN);
     restart_with(2, LEVEL_KNOWN);
     run_for(5 * NS_PER_S);
-    assert_int_equal(level_of(1), LEVEL_FIRST);
+    assert_int_equal(level_of(1), LEVEL_SERVED);
     down(3);
     run_for(5 * NS_PER_S);
-    assert_int_equal(level_of(1), LEVEL_FIRST);
+    assert_int_equal(level_of(1), LEVEL_SERVED);
     up(3);
     run_for(5 * NS_PER_S);
+    assert_int_equal(level_of(1), LEVEL_SERVED);
+    restart_with(3, LEVEL_KNOWN);
+    assert_true(run_until(all_three_have_the_level));
+    end();
+}
+
+static bool both_have_a_served_level(void)
+{
+    return level_of(1) == LEVEL_SERVED && level_of(2) == LEVEL_SERVED;
+}
+
+/* A member below LEVEL_SERVED is refused anyway, so an absent one must not keep the others from serving. */
+static void an_old_cluster_rises_without_its_last_member(void **state)
+{
+    (void)state;
+    begin(14);
+    for (uint64_t i = 1; i <= 3; i++) {
+        format_first(i, 3);
+        places[i].host.level = LEVEL_FIRST;
+        up(i);
+    }
+    assert_true(run_until(has_leader));
+    restart_with(1, LEVEL_KNOWN);
+    run_for(5 * NS_PER_S);
     assert_int_equal(level_of(1), LEVEL_FIRST);
+    restart_with(2, LEVEL_KNOWN);
+    assert_true(run_until(both_have_a_served_level));
+    run_for(5 * NS_PER_S);
+    assert_int_equal(level_of(3), LEVEL_FIRST);
     restart_with(3, LEVEL_KNOWN);
     assert_true(run_until(all_three_have_the_level));
     end();
@@ -609,12 +637,6 @@ static enum err_code put_as(uint64_t number, const struct auth_client *client, c
     return ask_kv(number, (struct kv_request){.kind = KV_TXN, .txn = {.success = &op, .success_count = 1}}, client);
 }
 
-static bool users_can_be_changed(void)
-{
-    return node_of(1) && places[1].host.node->proposer.level >= LEVEL_ACCESS &&
-           places[2].host.node->proposer.level >= LEVEL_ACCESS && places[3].host.node->proposer.level >= LEVEL_ACCESS;
-}
-
 static bool is_guarded_alike(void)
 {
     uint64_t first = store_position(node_store(node_of(1))).index;
@@ -624,8 +646,7 @@ static bool is_guarded_alike(void)
     return true;
 }
 
-/* Users and roles wait for the last member, which is named. Then all decide alike, whoever is asked, also one that was
- * killed, and one that has joined since. */
+/* All decide alike, whoever is asked, also one that was killed, and one that has joined since. */
 static void users_are_the_same_everywhere(void **state)
 {
     static const struct auth_change changes[] = {
@@ -640,19 +661,8 @@ static void users_are_the_same_everywhere(void **state)
     };
     const struct auth_client user = {BYTES_LITERAL("u"), 100}, nobody = {0};
     (void)state;
-    begin(16);
-    for (uint64_t i = 1; i <= 3; i++) {
-        format_first(i, 3);
-        places[i].host.level = i == 3 ? LEVEL_TIMES : LEVEL_KNOWN;
-        up(i);
-    }
-    assert_true(run_until(has_leader));
-    run_for(5 * NS_PER_S);
-    assert_err(change_users(1, changes[0]), NOT_CAPABLE);
-    assert_non_null(strstr(told.request.err.text, " a newer version of concordfs on every member: m3"));
+    three_that_serve(16);
     assert_ok(put_as(1, &nobody, "other"));
-    restart_with(3, LEVEL_KNOWN);
-    assert_true(run_until(users_can_be_changed));
     for (size_t i = 0; i < ARRAY_COUNT(changes); i++)
         assert_ok(change_users(1 + i % 3, changes[i]));
     new_folder(4);
@@ -904,6 +914,7 @@ int main(void)
         cmocka_unit_test(a_learner_stays_one),
         cmocka_unit_test(joiners_that_are_refused),
         cmocka_unit_test(the_level_waits_for_the_last_member),
+        cmocka_unit_test(an_old_cluster_rises_without_its_last_member),
         cmocka_unit_test(who_does_not_know_the_level_is_refused),
         cmocka_unit_test(users_are_the_same_everywhere),
         cmocka_unit_test(a_reserved_place_is_taken_once),

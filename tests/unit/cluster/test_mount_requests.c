@@ -12,15 +12,6 @@
 
 static const uint8_t zeros[LARGE_SIZE];
 
-static struct fixture *at_level(void **state, unsigned level)
-{
-    struct fixture *fixture = *state;
-    stop_clean(fixture);
-    fixture->level = level;
-    start(fixture);
-    return fixture;
-}
-
 /* Leaves the response in call. */
 static enum err_code run(struct fixture *fixture, struct call *call)
 {
@@ -77,21 +68,21 @@ static void check_protection(struct fixture *fixture)
     assert_ok(lease(fixture, KV_LEASE_REVOKE, OWNER));
 }
 
-static void leases_are_protected_before_and_after_the_upgrade(void **state)
+static void leases_are_protected_also_after_a_restart(void **state)
 {
-    take_lock(at_level(state, LEVEL_FILES));
+    take_lock(*state);
     check_protection(*state);
     take_lock(*state);
-    check_protection(at_level(state, LEVEL_MOUNTS));
-    take_lock(*state);
-    check_protection(at_level(state, LEVEL_MOUNTS));
+    stop_clean(*state);
+    start(*state);
+    check_protection(*state);
 }
 
 /* Stores 78 values of 16 KiB, and lowers the quota below that. Locks then write twice as much as
  * they may overdraw, which works only if their history is compacted. */
 static void locks_go_on_working_with_a_full_quota(void **state)
 {
-    struct fixture *fixture = at_level(state, LEVEL_MOUNTS);
+    struct fixture *fixture = *state;
     for (char key[] = "/a"; key[1] <= 'z'; key[1]++)
         for (key[0] = '0'; key[0] < '3'; key[0]++)
             assert_ok(put(fixture, key, VALUE_SIZE, 0));
@@ -124,7 +115,7 @@ static bool is_whole(const struct kv_item *item)
 
 static void a_txn_returns_large_values_that_it_names(void **state)
 {
-    struct fixture *fixture = at_level(state, LEVEL_MOUNTS);
+    struct fixture *fixture = *state;
     put_large(fixture, "/a", LARGE_SIZE);
     put_large(fixture, "/b", LARGE_SIZE);
     const struct kv_op get = {.kind = KV_OP_RANGE, .range.key = BYTES_LITERAL("/a")};
@@ -146,7 +137,7 @@ static void a_txn_returns_large_values_that_it_names(void **state)
 
 static void a_value_above_the_limit_is_an_error(void **state)
 {
-    struct fixture *fixture = at_level(state, LEVEL_MOUNTS);
+    struct fixture *fixture = *state;
     put_large(fixture, "/a", VALUE_BY_NAME_MAX + 1);
     const struct kv_op ops[] = {{.kind = KV_OP_RANGE, .range.key = BYTES_LITERAL("/a")},
                                 {.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/b")}};
@@ -216,7 +207,7 @@ static void a_read_ends_at_once_unless_it_would_overtake(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        MEMBER(leases_are_protected_before_and_after_the_upgrade),
+        MEMBER(leases_are_protected_also_after_a_restart),
         MEMBER(locks_go_on_working_with_a_full_quota),
         MEMBER(a_txn_returns_large_values_that_it_names),
         MEMBER(a_value_above_the_limit_is_an_error),

@@ -1,6 +1,5 @@
 /* Read leases in three whole members on simulated time: what they save, and how long they delay
  * writes. tests/sim checks under faults that no read is stale. */
-#include "proto/level.h"
 #include "tests/unit/cluster/cluster_fixture.h"
 
 #define START_ROUNDS 1             /* with which a member catches up */
@@ -14,19 +13,6 @@ static void restart(struct sim_host *host, bool read_leases)
     host->read_leases = read_leases;
     start(host);
     run_for(3 * NS_PER_S);
-}
-
-static void downgrade_last(struct sim_host *host)
-{
-    if (host->number == HOSTS)
-        host->level = LEVEL_FILES;
-}
-
-static int setup_mixed(void **state)
-{
-    (void)state;
-    form(downgrade_last);
-    return 0;
 }
 
 /* ---- requests ---- */
@@ -220,21 +206,6 @@ static void the_mark_follows_the_option(void **state)
     assert_int_equal(reads_of(host).lease, KV_READ_LEASE_OFF);
 }
 
-static void reads_are_strict_until_all_members_know_leases(void **state)
-{
-    (void)state;
-    restart(&hosts[0], true);
-    read_on(&hosts[0]);
-    read_on(&hosts[0]);
-    assert_int_equal(reads_of(&hosts[0]).rounds, START_ROUNDS + 2);
-    assert_int_equal(reads_of(&hosts[0]).lease, KV_READ_LEASE_LOW_LEVEL);
-    hosts[HOSTS - 1].level = LEVEL_KNOWN;
-    restart(&hosts[HOSTS - 1], false);
-    read_on(&hosts[0]);
-    read_on(&hosts[0]);
-    assert_int_equal(reads_of(&hosts[0]).lease_reads, 1);
-}
-
 /* Returns the time from the next election to the new leader's first commit. */
 static int64_t time_first_commit(void)
 {
@@ -313,8 +284,6 @@ int main(void)
         CLUSTER_TEST(an_idle_reader_delays_no_write),
         CLUSTER_TEST(a_slow_holder_is_excluded_for_longer_each_time),
         CLUSTER_TEST(the_mark_follows_the_option),
-        cmocka_unit_test_setup_teardown(reads_are_strict_until_all_members_know_leases, setup_mixed,
-                                        teardown),
         CLUSTER_TEST(a_new_leader_waits_only_for_marked_members_that_are_missing),
         CLUSTER_TEST(a_new_leader_waits_for_a_member_that_its_log_marks),
         cmocka_unit_test(only_well_formed_contexts_have_a_flag),

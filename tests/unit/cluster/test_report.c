@@ -1,5 +1,4 @@
-/* The data that a member sends for "--json" equals what is parsed from the same text. */
-#include "cluster/command/report.h"
+/* The data that a member sends for "--json" arrives whole. */
 #include "proto/kv_pb.h"
 #include "proto/status.h"
 #include "tests/test.h"
@@ -18,7 +17,7 @@ static const struct status_report *transmit(struct status_report *report)
     return response.report;
 }
 
-/* Checks that the transmitted fields equal those parsed from the text, and that there are
+/* Checks that the transmitted fields equal the written ones, and that there are
  * field_count of them. */
 static void check_status(const struct kv_status *status, size_t field_count)
 {
@@ -27,21 +26,21 @@ static void check_status(const struct kv_status *status, size_t field_count)
     const struct status_writer to = {&text, status_report_new(&arena)};
     status_write(&to, status, "/data\nfolder");
     const struct status_field *sent = transmit(to.report)->fields;
-    const struct status_field *parsed = report_parse_status(buf_bytes(&text), &arena)->fields;
-    for (; sent && parsed; sent = sent->next, parsed = parsed->next, field_count--) {
-        assert_bytes_equal(sent->name, parsed->name);
-        assert_int_equal(sent->type, parsed->type);
-        assert_int_equal(sent->number, parsed->number);
+    const struct status_field *written = to.report->fields;
+    for (; sent && written; sent = sent->next, written = written->next, field_count--) {
+        assert_bytes_equal(sent->name, written->name);
+        assert_int_equal(sent->type, written->type);
+        assert_int_equal(sent->number, written->number);
         if (sent->type == STATUS_TEXT)
-            assert_bytes_equal(sent->text, parsed->text);
+            assert_bytes_equal(sent->text, written->text);
     }
-    assert_true(!sent && !parsed);
+    assert_true(!sent && !written);
     assert_int_equal(field_count, 0);
     buf_release(&text);
     arena_release(&arena);
 }
 
-static void status_has_the_fields_of_its_text(void **state)
+static void status_keeps_its_fields(void **state)
 {
     struct kv_status status = {
         .version = "0.2", .member_id = 1, .leader_id = 1, .has_quorum = true, .quota_limit = 9};
@@ -68,19 +67,38 @@ static void check_member(const struct status_member *member, const char *line)
     buf_release(&text);
 }
 
-static void members_survive_both_ways(void **state)
+static void members_keep_their_lines(void **state)
 {
     static const char *const lines[] = {
         "0000000000000001 a voter          h:1                      voter leader self\n",
         "ff00000000000002 -                -                        learner not-joined match=0\n",
         ("0000000000000003 c                h:3                      voter match=7 heard=5ms "
          "encrypted\n")};
+    const struct status_member members[] = {{.id = 1,
+                                             .name = BYTES_LITERAL("a voter"),
+                                             .address = BYTES_LITERAL("h:1"),
+                                             .is_voter = true,
+                                             .has_joined = true,
+                                             .is_leader = true,
+                                             .is_self = true},
+                                            {.id = 0xff00000000000002, .has_match = true},
+                                            {.id = 3,
+                                             .name = BYTES_LITERAL("c"),
+                                             .address = BYTES_LITERAL("h:3"),
+                                             .is_voter = true,
+                                             .has_joined = true,
+                                             .is_encrypted = true,
+                                             .has_match = true,
+                                             .was_heard = true,
+                                             .match_index = 7,
+                                             .heard_ms = 5}};
     struct arena arena = {0};
     (void)state;
     for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
-        struct status_report *parsed = report_parse_members(bytes_of_text(lines[i]), &arena);
-        check_member(parsed->members, lines[i]);
-        check_member(transmit(parsed)->members, lines[i]);
+        struct status_report *report = status_report_new(&arena);
+        status_write_member(&(struct status_writer){.report = report}, &members[i]);
+        check_member(&members[i], lines[i]);
+        check_member(transmit(report)->members, lines[i]);
     }
     arena_release(&arena);
 }
@@ -88,8 +106,8 @@ static void members_survive_both_ways(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(status_has_the_fields_of_its_text),
-        cmocka_unit_test(members_survive_both_ways),
+        cmocka_unit_test(status_keeps_its_fields),
+        cmocka_unit_test(members_keep_their_lines),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

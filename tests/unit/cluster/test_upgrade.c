@@ -7,6 +7,14 @@
 
 #define MONTH_NS (30 * 86400 * NS_PER_S)
 
+/* The member begins as a program that knows no levels, and so writes an old log. */
+static int setup_old(void **state)
+{
+    return setup_member_of(state, 1, LEVEL_FIRST);
+}
+
+#define OLD_MEMBER(test) cmocka_unit_test_setup_teardown(test, setup_old, teardown)
+
 static unsigned level_of(const struct fixture *fixture)
 {
     struct kv_status status;
@@ -108,7 +116,6 @@ static void files_have_the_right_time_once_the_clock_has(void **state)
 {
     struct fixture *fixture = *state;
     struct kv_status status;
-    kill_and_start(fixture, LEVEL_KNOWN);
     fixture->clock.wall_ns += MONTH_NS;
     put_now(fixture, "/wrong", "1");
     fixture->clock.wall_ns -= MONTH_NS;
@@ -126,7 +133,6 @@ static void files_have_the_right_time_once_the_clock_has(void **state)
 static void times_grow_while_clocks_are_nearly_right(void **state)
 {
     struct fixture *fixture = *state;
-    kill_and_start(fixture, LEVEL_KNOWN);
     put_now(fixture, "/a", "1");
     fixture->clock.wall_ns -= CLOCK_TOLERANCE_MS * NS_PER_MS / 2;
     put_now(fixture, "/b", "1");
@@ -146,12 +152,12 @@ static void without_the_level_stamps_are_the_times(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        MEMBER(a_member_that_is_alone_raises_its_level_at_once),
-        MEMBER(the_level_rises_only_up_to_its_pin),
-        MEMBER(a_program_that_is_too_old_is_refused),
+        OLD_MEMBER(a_member_that_is_alone_raises_its_level_at_once),
+        OLD_MEMBER(the_level_rises_only_up_to_its_pin),
+        OLD_MEMBER(a_program_that_is_too_old_is_refused),
         MEMBER(files_have_the_right_time_once_the_clock_has),
         MEMBER(times_grow_while_clocks_are_nearly_right),
-        MEMBER(without_the_level_stamps_are_the_times),
+        OLD_MEMBER(without_the_level_stamps_are_the_times),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

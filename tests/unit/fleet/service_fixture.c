@@ -143,7 +143,6 @@ int set_up(void **state)
     the.clock = (struct clock){.monotonic_ns = time_ns, .wall_ns = wall_ns};
     report_table_init(&the.table, 1);
     kv_direct_init(&the.direct);
-    kv_direct_set_level(&the.direct, LEVEL_MOUNTS);
     the.direct.status.has_quorum = true;
     the.direct_ops = the.direct.kv.ops;
     the.ops = *the.direct_ops;
@@ -290,9 +289,14 @@ void send_request(struct peer *peer, const struct host_request *request)
 
 struct host_request hello(uint8_t secret)
 {
-    return (struct host_request){
-        .has_hello = true,
-        .hello = {.version = FEED_VERSION, .secret = {secret}, .machine = {1}, .name = "web"}};
+    return (struct host_request){.has_hello = true,
+                                 .hello = {.version = FEED_VERSION,
+                                           .secret = {secret},
+                                           .machine = {1},
+                                           .name = "web",
+                                           .sends_keepalives = true,
+                                           .accepts_quiet = true},
+                                 .report.version = PACKAGE_VERSION};
 }
 
 struct peer *begin(unsigned host, struct host_request request)
@@ -313,8 +317,10 @@ void leave(struct peer *peer, bool is_clean)
 {
     struct buf message = {0};
     assert_int_equal(peer->status, RUNS);
-    host_request_encode(&(struct host_request){.has_report = true, .report.has_stopped = is_clean},
-                        &message);
+    host_request_encode(
+        &(struct host_request){.has_report = true,
+                               .report = {.version = PACKAGE_VERSION, .has_stopped = is_clean}},
+        &message);
     rpc_client_send(peer->client, &peer->ask, buf_bytes(&message), true);
     buf_release(&message);
     settle();

@@ -13,7 +13,6 @@
 #include "cluster/fleet/reports.h"
 #include "cluster/rpc/rpc_client.h"
 #include "proto/base/mem.h"
-#include "proto/level.h"
 #include "tests/sim/door/kv_direct.h"
 #include "tests/test.h"
 

@@ -6,7 +6,6 @@
 
 static uint64_t invite_pods(int64_t uses)
 {
-    kv_direct_set_level(&the.direct, LEVEL_SAFEGUARDS);
     the.invites_ephemeral = true;
     return invite(1, "pods", uses, 1);
 }

@@ -13,7 +13,6 @@
 static int set_up_with_lockouts(void **state)
 {
     (void)set_up(state);
-    kv_direct_set_level(&the.direct, LEVEL_LOCKOUTS);
     pass(0);
     return 0;
 }

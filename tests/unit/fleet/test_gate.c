@@ -50,11 +50,11 @@ static void publish(struct fixture *fixture, const char *value)
     assert_true(host_is_current(&fixture->host));
 }
 
-static void set_up(struct fixture *fixture, uint32_t level)
+static void set_up(struct fixture *fixture, bool has_rollouts)
 {
     sim_clock_init(&fixture->clock);
     rand_init(&fixture->rand, 1);
-    source_init(&fixture->source, &fixture->rand, level);
+    source_init(&fixture->source, &fixture->rand, has_rollouts);
     host_init(&fixture->host, &fixture->source, 0, &fixture->clock.door);
     checked_init(&fixture->checked, &fixture->host);
 }
@@ -71,7 +71,7 @@ static void strict_reads_wait_until_the_first_state_after_a_start_is_stored(void
     (void)state;
     static struct fixture fixture;
     struct host *host = &fixture.host;
-    set_up(&fixture, LEVEL_MOUNTS);
+    set_up(&fixture, false);
     fixture.checked.accepts_all = true;
     publish(&fixture, "shown");
 
@@ -115,7 +115,7 @@ static void only_the_last_applied_files_need_no_check(void **state)
 {
     (void)state;
     static struct fixture fixture;
-    set_up(&fixture, LEVEL_MOUNTS);
+    set_up(&fixture, false);
     fixture.checked.accepts = accept_any;
     apply(&fixture, "older", HOOK_SUCCEEDED);
     uint64_t good = apply(&fixture, "good", HOOK_SUCCEEDED);
@@ -168,7 +168,7 @@ static void begin_attempt(struct fixture *fixture, struct rollout_record *record
 /* Shows a change on trial, after which the check fails. Returns the content from before. */
 static uint64_t set_up_trial(struct fixture *fixture, struct rollout_record *ret)
 {
-    set_up(fixture, LEVEL_SAFEGUARDS);
+    set_up(fixture, true);
     fixture->checked.accepts = accept_any;
     apply(fixture, "applied", HOOK_SUCCEEDED);
     uint64_t before = apply(fixture, "confirmed", HOOK_FAILED);
@@ -301,7 +301,6 @@ static void random_changes_are_taken_back(void **state)
         set_up_trial(&fixture, &record);
         rand_init(rand, run);
         fixture.checked.accepts = NULL;
-        fixture.source.has_generations = true;
         fail_attempt(&fixture, &record);
         for (int round = 0; round < 6; round++) {
             change_at_random(&fixture, 10);
@@ -337,7 +336,7 @@ static void a_seed_passes_without_the_time_of_a_folder_that_is_deleted_later(voi
     struct bytes kept = BYTES_LITERAL(FOLDER "d/a"), other = BYTES_LITERAL(FOLDER "d/b");
     struct rollout_record record = {
         .policy = {.steps = {{ROLLOUT_STEP_PERCENT, 100, ""}}, .step_count = 1}};
-    set_up(&fixture, LEVEL_SAFEGUARDS);
+    set_up(&fixture, true);
     fixture.checked.accepts_all = true;
     append_op(&fixture, (struct kv_op){.kind = KV_OP_PUT, .put.key = kept});
     append_op(&fixture, (struct kv_op){.kind = KV_OP_PUT, .put.key = other});
@@ -359,7 +358,7 @@ static void the_first_change_after_a_start_is_no_seed(void **state)
     (void)state;
     static struct fixture fixture;
     for (int is_time_known = 0; is_time_known < 2; is_time_known++) {
-        set_up(&fixture, LEVEL_MOUNTS);
+        set_up(&fixture, false);
         fixture.checked.accepts_all = true;
         publish(&fixture, "first");
         struct mirror *mirrors[] = {fixture.host.mirror, fixture.checked.shown.mirror};
@@ -381,7 +380,7 @@ static void a_failed_check_is_repeated_until_it_passes(void **state)
     (void)state;
     static struct fixture fixture;
     struct checked *checked = &fixture.checked;
-    set_up(&fixture, LEVEL_MOUNTS);
+    set_up(&fixture, false);
     checked->is_unattended = true;
     checked->accepts = accept_any;
     put(&fixture, "first");

@@ -61,8 +61,7 @@ static enum standing judge(struct guard_host *host, const struct presence *prese
 }
 
 /* Reports the result of --on-change for one revision, and returns the host's standing. */
-static enum standing after_run(struct guard_host *host, const char *version, kv_rev revision,
-                               enum hook_outcome outcome)
+static enum standing after_run(struct guard_host *host, kv_rev revision, enum hook_outcome outcome)
 {
     struct report_entry entry = {
         .id.size = 1,
@@ -70,7 +69,6 @@ static enum standing after_run(struct guard_host *host, const char *version, kv_
                    .revision = PUBLISHED,
                    .hook = {.outcome = outcome, .first = revision, .last = revision}}};
     struct presence presence = {.entry = &entry, .is_connected = true};
-    memcpy(entry.report.version, version, strlen(version));
     return judge(host, &presence);
 }
 
@@ -80,14 +78,12 @@ static void only_a_failure_on_the_base_excuses_a_host(void **state)
 {
     struct guard_host host = {0};
     (void)state;
-    assert_int_equal(after_run(&host, "0.4.0", BASE + 1, HOOK_FAILED), STANDING_LATE);
-    /* In 0.3, files change while the command runs, so this failure may be due to the publish. */
-    assert_int_equal(after_run(&host, "0.3.0", BASE, HOOK_FAILED), STANDING_LATE);
-    assert_int_equal(after_run(&host, "0.4.0", PUBLISHED, HOOK_FAILED), STANDING_FAILED);
-    assert_int_equal(after_run(&host, "0.4.0", BASE - 1, HOOK_FAILED), STANDING_LATE);
-    assert_int_equal(after_run(&host, "0.4.0", PUBLISHED, HOOK_FAILED), STANDING_APPLIED);
-    assert_int_equal(after_run(&host, "0.4.0", BASE, HOOK_SUCCEEDED), STANDING_LATE);
-    assert_int_equal(after_run(&host, "0.4.0", PUBLISHED, HOOK_FAILED), STANDING_FAILED);
+    assert_int_equal(after_run(&host, BASE + 1, HOOK_FAILED), STANDING_LATE);
+    assert_int_equal(after_run(&host, PUBLISHED, HOOK_FAILED), STANDING_FAILED);
+    assert_int_equal(after_run(&host, BASE - 1, HOOK_FAILED), STANDING_LATE);
+    assert_int_equal(after_run(&host, PUBLISHED, HOOK_FAILED), STANDING_APPLIED);
+    assert_int_equal(after_run(&host, BASE, HOOK_SUCCEEDED), STANDING_LATE);
+    assert_int_equal(after_run(&host, PUBLISHED, HOOK_FAILED), STANDING_FAILED);
 }
 
 static void a_rejected_base_needs_a_host_that_has_accepted_it(void **state)
@@ -96,11 +92,11 @@ static void a_rejected_base_needs_a_host_that_has_accepted_it(void **state)
     struct guard_record record = {
         .revision = PUBLISHED, .base = BASE, .hosts = hosts, .host_count = ARRAY_COUNT(hosts)};
     (void)state;
-    (void)after_run(&hosts[1], "0.4.0", BASE - 1, HOOK_SUCCEEDED);
-    (void)after_run(&hosts[2], "0.4.0", BASE, HOOK_SUCCEEDED);
+    (void)after_run(&hosts[1], BASE - 1, HOOK_SUCCEEDED);
+    (void)after_run(&hosts[2], BASE, HOOK_SUCCEEDED);
     guard_record_sum_up(&record);
     assert_false(guard_host_is_excused(&hosts[1], &record));
-    (void)after_run(&hosts[0], "0.4.0", BASE, HOOK_FAILED);
+    (void)after_run(&hosts[0], BASE, HOOK_FAILED);
     guard_record_sum_up(&record);
     assert_true(guard_host_is_excused(&hosts[0], &record));
     assert_true(guard_host_is_excused(&hosts[1], &record));

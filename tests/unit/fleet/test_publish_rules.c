@@ -1,21 +1,9 @@
-/* Which hosts keep a publish from sending rules. tests/script/publish-rules runs the command, but
- * has no older programs. */
-#include <stdio.h>
-
+/* Which hosts keep a publish from sending rules. tests/script/publish-rules runs the command. */
 #include "cluster/command/fleet/publish_rules.h"
 #include "tests/test.h"
 
-static const struct host_report mount_04 = {.version = "0.4.0", .revision = 5},
-                                mount_07 = {.version = "0.7.0", .revision = 5, .takes_tests = true},
-                                hello_07 = {.version = "0.7.0", .takes_tests = true},
-                                through_member_04 = {.version = "0.7.0", .revision = 5};
-
-static const struct host_report *sync_of(const char *version)
-{
-    static struct host_report report = {.revision = 5, .output_changed = 5, .takes_tests = true};
-    (void)snprintf(report.version, sizeof report.version, "%s", version);
-    return &report;
-}
+static const struct host_report of_mount = {.revision = 5},
+                                of_sync = {.revision = 5, .output_changed = 5}, without_files = {0};
 
 /* report is NULL if no running member has seen the host. The rules are in /app/. */
 static enum rules_obstacle judge(const char *prefix, struct fleet_host record,
@@ -41,23 +29,17 @@ static void test_a_stored_role_needs_no_report(void **state)
     assert_int_equal(judge("/apple/", sync, NULL), RULES_OBSTACLE_NONE);
     assert_int_equal(judge("/", narrowed, NULL), RULES_OBSTACLE_NONE);
     assert_int_equal(judge("/", mount, NULL), RULES_OBSTACLE_NONE);
-    /* A downgrade that the record has missed. */
-    assert_int_equal(judge("/", narrowed, sync_of("0.7.0")), RULES_OBSTACLE_OLDER);
 }
 
 static void test_without_a_role_the_report_decides(void **state)
 {
     const struct fleet_host plain = {0};
     (void)state;
-    assert_int_equal(judge("/app/", plain, sync_of("0.5.0")), RULES_OBSTACLE_OLDER);
-    assert_int_equal(judge("/app/", plain, sync_of("")), RULES_OBSTACLE_OLDER);
-    assert_int_equal(judge("/app/", plain, sync_of("0.8.0")), RULES_OBSTACLE_NONE);
-    assert_int_equal(judge("/app/", plain, sync_of("0.10.0")), RULES_OBSTACLE_NONE);
-    assert_int_equal(judge("/app/", plain, sync_of("2.0.0")), RULES_OBSTACLE_NONE);
-    assert_int_equal(judge("/", plain, sync_of("0.8.0")), RULES_OBSTACLE_ABOVE);
-    assert_int_equal(judge("/db/", plain, sync_of("0.7.0")), RULES_OBSTACLE_NONE);
-    assert_int_equal(judge("/app/", plain, &mount_04), RULES_OBSTACLE_NONE);
-    assert_int_equal(judge("/", plain, &mount_07), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/app/", plain, &of_sync), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/", plain, &of_sync), RULES_OBSTACLE_ABOVE);
+    assert_int_equal(judge("/db/", plain, &of_sync), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/app/", plain, &of_mount), RULES_OBSTACLE_NONE);
+    assert_int_equal(judge("/", plain, &of_mount), RULES_OBSTACLE_NONE);
 }
 
 static void test_unknown_is_not_absent(void **state)
@@ -66,9 +48,8 @@ static void test_unknown_is_not_absent(void **state)
     (void)state;
     assert_int_equal(judge("/app/", plain, NULL), RULES_OBSTACLE_UNKNOWN);
     assert_int_equal(judge("/app/", once, NULL), RULES_OBSTACLE_UNKNOWN);
-    assert_int_equal(judge("/app/", plain, &hello_07), RULES_OBSTACLE_UNKNOWN);
-    assert_int_equal(judge("/app/", plain, &through_member_04), RULES_OBSTACLE_UNKNOWN);
-    assert_int_equal(judge("/app/", once, &hello_07), RULES_OBSTACLE_OLDER);
+    assert_int_equal(judge("/app/", plain, &without_files), RULES_OBSTACLE_UNKNOWN);
+    assert_int_equal(judge("/", once, &without_files), RULES_OBSTACLE_ABOVE);
     assert_int_equal(judge("/db/", plain, NULL), RULES_OBSTACLE_NONE);
 }
 

@@ -7,7 +7,6 @@
 #include "tests/test.h"
 
 #include "cluster/mirror/mirror_internal.h"
-#include "proto/level.h"
 #include "proto/meta.h"
 #include "proto/rollout.h"
 #include "tests/sim/door/sim_worker.h"
@@ -188,7 +187,6 @@ static int set_up(void **state)
     sim_clock_init(&clock_of_test);
     rand_init(&choices, rand_system_seed());
     kv_direct_init(&member);
-    kv_direct_set_level(&member, LEVEL_SAFEGUARDS);
     feeds = feeds_new(&member.kv, ignore_wake, NULL);
     host_init(&host, &source, 0, &clock_of_test.door);
     host.subscriber.is_ready = is_ready;

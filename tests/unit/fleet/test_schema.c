@@ -195,7 +195,7 @@ static void encode_page(const struct report_table *table, const struct report_pa
 static void pages_keep_their_bytes(void **state)
 {
     (void)state;
-    const char *hex = "0801100518062007280132020800320e08021201621801200028c80130013a0608003000"
+    const char *hex = "0801100518062007280132020800320c0802120162200028c80130013a0608003000"
                       "38003a530802120269641a032f782f2203776562280130c8013801423a08ffffffffffff"
                       "ffffff0110ac0218ad022205302e332e302a096469736b2066756c6c300238aa0240ab02"
                       "4801507c5a0974696d6564206f7574";
@@ -204,8 +204,8 @@ static void pages_keep_their_bytes(void **state)
                                .token = 7,
                                .has_more = true,
                                .source_count = 2,
-                               .sources = {{0, "", false, REPORT_NEVER, REPORT_NEVER, REPORT_NEVER},
-                                           {2, "b", true, NOW_MS, NOW_MS - 200, NOW_MS - 1}}};
+                               .sources = {{0, "", REPORT_NEVER, REPORT_NEVER, REPORT_NEVER},
+                                           {2, "b", NOW_MS, NOW_MS - 200, NOW_MS - 1}}};
     struct report_table table, copy;
     report_table_init(&table, 1);
     report_table_init(&copy, 2);

@@ -209,12 +209,9 @@ static void a_connection_without_a_stream_is_closed(void **state)
 
 static void a_host_that_hangs_is_disconnected(void **state)
 {
-    struct host_request promise = hello(1);
     (void)state;
     (void)invite(1, "web", 9, 1);
-    promise.hello.sends_keepalives = true;
-    /* old has promised no keepalives, so its silence is no fault. */
-    struct peer *old = join(1, hello(1)), *alive = join(2, promise), *hung = join(3, promise);
+    struct peer *alive = join(2, hello(1)), *hung = join(3, hello(1));
     pass((int64_t)2 * HOST_SILENCE_MAX_MS * NS_PER_MS); /* the member was frozen */
     assert_int_equal(hung->status, RUNS);
     for (int ms = 0; ms <= HOST_SILENCE_MAX_MS; ms += HOST_KEEPALIVE_MS) {
@@ -224,7 +221,6 @@ static void a_host_that_hangs_is_disconnected(void **state)
     }
     assert_int_equal(hung->status, GRPC_DEADLINE_EXCEEDED);
     assert_int_equal(alive->status, RUNS);
-    assert_int_equal(old->status, RUNS);
 }
 
 static void pass_idle_ticks(unsigned count)
@@ -239,21 +235,19 @@ static void pass_idle_ticks(unsigned count)
 
 static void a_quiet_stream_skips_only_repetitions(void **state)
 {
-    struct host_request accepting = hello(1);
     (void)state;
-    accepting.hello.accepts_quiet = true;
     uint64_t invitation = invite(1, "web", 999, 1);
-    /* Only streams beyond the first HOST_QUIET_ABOVE become quiet, and only if they accept it. */
+    /* Only streams beyond the first HOST_QUIET_ABOVE become quiet. */
     for (unsigned i = 0; i < HOST_QUIET_ABOVE; i++)
-        (void)begin(10 + i, accepting);
+        (void)begin(10 + i, hello(1));
     settle();
-    struct peer *old = join(1, hello(1)), *quiet = join(2, accepting), *unfed = join(3, accepting);
-    assert_true(quiet->is_quiet && !old->is_quiet && !the.peers[0]->is_quiet);
+    struct peer *quiet = join(2, hello(1)), *unfed = join(3, hello(1));
+    assert_true(quiet->is_quiet && !the.peers[0]->is_quiet);
     send_request(unfed, &(struct host_request){.suspends = true});
     pass_idle_ticks(2);
     for (int round = 0; round < 2; round++) {
         pass_idle_ticks(HOST_QUIET_SKIPS + 1);
-        assert_int_equal(old->response_count, HOST_QUIET_SKIPS + 1);
+        assert_int_equal(the.peers[0]->response_count, HOST_QUIET_SKIPS + 1);
         assert_int_equal(quiet->response_count, 1);
         assert_int_equal(unfed->response_count, 1);
     }
@@ -358,7 +352,9 @@ static void a_host_of_another_cluster_reports_and_waits(void **state)
     request.hello.position =
         (struct feed_position){.cluster_id = status.cluster_id + 1, .point.revision = 2};
     struct peer *peer = join(1, request);
-    send_request(peer, &(struct host_request){.has_report = true, .report.revision = 2});
+    send_request(peer,
+                 &(struct host_request){.has_report = true,
+                                        .report = {.version = PACKAGE_VERSION, .revision = 2}});
     adopt(status.cluster_id + 1);
     assert_true(peer->is_waiting && peer->status == RUNS && !has(peer, "inside"));
     assert_int_equal(the.reported, 2);

@@ -28,9 +28,9 @@ struct fleet {
     struct steps_decision decision; /* the result of the last decide */
     struct report_page members;
     struct roster_view roster;
-    bool has_safeguards, has_probes; /* LEVEL_SAFEGUARDS; all hosts have --probe */
-    kv_rev revision;                 /* the store's; each input advances it */
-    uint64_t test;                   /* the last one that the leader has requested */
+    bool has_probes; /* all hosts have --probe */
+    kv_rev revision; /* the store's; each input advances it */
+    uint64_t test;   /* the last one that the leader has requested */
 };
 
 /* Lets host report that it shows revision, and that its command had this outcome on it. */
@@ -40,7 +40,7 @@ static void report(struct fleet *fleet, size_t host, kv_rev revision, enum hook_
         .cluster_id = CLUSTER,
         .revision = revision,
         .hook = {outcome, revision, revision, .exit_status = 1, .message = "bad\nline"},
-        .takes_tests = fleet->has_safeguards,
+        .takes_tests = true,
         .has_probe = fleet->has_probes,
         .tested = fleet->entries[host].report.tested};
     if (fleet->has_probes)
@@ -50,33 +50,6 @@ static void report(struct fleet *fleet, size_t host, kv_rev revision, enum hook_
 static void set_steps(struct fleet *fleet, const char *steps)
 {
     assert_int_equal(policy_parse_steps(bytes_of_text(steps), &fleet->record.policy, NULL), ERR_OK);
-}
-
-static int setup(void **state)
-{
-    struct fleet *fleet = *state = calloc(1, sizeof *fleet);
-    struct history_difference changed = {.key = BYTES_LITERAL("/a/web/conf")};
-    fleet->record = (struct rollout_record){.state = ROLLOUT_RUNNING,
-                                            .confirmed = BASE,
-                                            .base = BASE,
-                                            .first = TARGET,
-                                            .target = TARGET};
-    set_steps(fleet, "1,25%,100%");
-    extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
-               &(struct history_result){.differences = &changed, .count = 1});
-    fleet->clock.began_ms = fleet->clock.admitted_ms = fleet->now_ms = START_MS;
-    for (size_t i = 0; i < HOSTS; i++) {
-        (void)snprintf(fleet->names[i], sizeof fleet->names[i], "h%zu", i);
-        fleet->entries[i].id.size = 1;
-        fleet->hosts[i] =
-            (struct roster_host){.number = i + 1,
-                                 .name = fleet->names[i],
-                                 .group = "web",
-                                 .prefix = BYTES_LITERAL("/a/"),
-                                 .presence = {.entry = &fleet->entries[i], .is_connected = true}};
-        report(fleet, i, BASE, HOOK_SUCCEEDED);
-    }
-    return 0;
 }
 
 static int teardown(void **state)
@@ -102,8 +75,7 @@ static struct steps_input input_of(struct fleet *fleet)
                                              .test = fleet->test},
                                 .extent = &fleet->extent,
                                 .roster = &fleet->roster,
-                                .revision = ++fleet->revision,
-                                .has_safeguards = fleet->has_safeguards};
+                                .revision = ++fleet->revision};
 }
 
 /* Runs one decision, and stores its results as the leader does. Returns a bit for each admitted
@@ -132,232 +104,6 @@ static void succeed(struct fleet *fleet, size_t count)
         report(fleet, i, TARGET, HOOK_SUCCEEDED);
 }
 
-static void each_step_waits_for_its_hosts_and_bakes(void **state)
-{
-    struct fleet *fleet = *state;
-    const size_t counts[] = {1, 5, HOSTS};
-    fleet->record.policy.bake_ms = 1000;
-    for (size_t step = 0; step < ARRAY_COUNT(counts); step++) {
-        unsigned admitted = (1U << counts[step]) - 1;
-        assert_int_equal(decide(fleet), admitted);
-        succeed(fleet, counts[step] - 1);
-        fleet->now_ms += 5000;
-        assert_int_equal(decide(fleet), admitted);
-        assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_RESULTS);
-        succeed(fleet, counts[step]);
-        assert_int_equal(decide(fleet), admitted);
-        fleet->now_ms += 999;
-        assert_int_equal(decide(fleet), admitted);
-        assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_BAKE);
-        assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
-        fleet->now_ms++;
-    }
-    decide(fleet);
-    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
-}
-
-static void a_tolerated_failure_is_no_success(void **state)
-{
-    struct fleet *fleet = *state;
-    fleet->record.policy.max_failures = 1;
-    assert_int_equal(decide(fleet), 1);
-    report(fleet, 0, TARGET, HOOK_FAILED);
-    assert_int_equal(decide(fleet), 3);
-    assert_int_equal(fleet->decision.step, 0);
-    report(fleet, 1, TARGET, HOOK_FAILED);
-    assert_int_equal(decide(fleet), 3);
-    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
-    assert_string_equal(fleet->decision.cause,
-                        "h0: exit status 1: bad line; h1: exit status 1: bad line");
-}
-
-static void hosts_that_cannot_judge_the_change_are_passed_over(void **state)
-{
-    struct fleet *fleet = *state;
-    /* h0 is absent, h1 fails already, the change does not touch h2, and the prefix of h3 also
-     * contains the folder of another policy. */
-    fleet->hosts[0].presence.is_connected = false;
-    report(fleet, 1, BASE, HOOK_FAILED);
-    fleet->hosts[2].prefix = BYTES_LITERAL("/a/db/");
-    fleet->hosts[3].prefix = BYTES_LITERAL("/");
-    rollout_folders_append(BYTES_LITERAL("/b/"), &fleet->folders);
-    assert_int_equal(decide(fleet), 1U << 4);
-    assert_int_equal(fleet->decision.progress.concerned, HOSTS - 4);
-    assert_string_equal(fleet->decision.progress.excused_hosts,
-                        "h0: absent; h1: exit status 1: bad line; h3: two policies concern it");
-}
-
-static void a_host_with_a_failed_state_is_first(void **state)
-{
-    struct fleet *fleet = *state;
-    report(fleet, 7, TARGET - 1, HOOK_FAILED);
-    assert_int_equal(decide(fleet), 1U << 7);
-}
-
-static void the_hosts_that_test_most_are_first(void **state)
-{
-    struct fleet *fleet = *state;
-    set_steps(fleet, "2,100%");
-    report(fleet, 0, BASE, HOOK_NONE);
-    fleet->entries[9].report.has_probe = true;
-    assert_int_equal(decide(fleet), 1U << 9 | 1U << 1);
-}
-
-static void a_bake_begins_again_without_its_host(void **state)
-{
-    struct fleet *fleet = *state;
-    fleet->record.policy.bake_ms = 1000;
-    decide(fleet);
-    succeed(fleet, 1);
-    decide(fleet);
-    fleet->hosts[0].number = 0; /* it is revoked */
-    assert_int_equal(decide(fleet), 2);
-    fleet->now_ms += 1000;
-    succeed(fleet, 2);
-    assert_int_equal(decide(fleet), 2);
-    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_BAKE);
-}
-
-static void failing_hosts_get_a_change_that_may_repair_them(void **state)
-{
-    struct fleet *fleet = *state;
-    for (size_t i = 0; i < HOSTS; i++)
-        report(fleet, i, BASE, HOOK_FAILED);
-    assert_int_equal(decide(fleet), 1);
-    succeed(fleet, 1);
-    decide(fleet);
-    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
-}
-
-static void a_group_must_have_a_success(void **state)
-{
-    struct fleet *fleet = *state;
-    set_steps(fleet, "canary,100%");
-    fleet->hosts[5].group = "canary";
-    fleet->hosts[5].presence.is_connected = false;
-    assert_int_equal(decide(fleet), 0);
-    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_HOSTS);
-    fleet->hosts[5].presence.is_connected = true;
-    assert_int_equal(decide(fleet), 1U << 5);
-}
-
-static void an_admitted_host_that_vanishes_has_failed(void **state)
-{
-    struct fleet *fleet = *state;
-    assert_int_equal(decide(fleet), 1);
-    fleet->hosts[0].presence.is_connected = false;
-    fleet->hosts[0].presence.seen_ms = START_MS;
-    fleet->now_ms += STEPS_PATIENCE_MS;
-    decide(fleet);
-    assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
-    fleet->now_ms++;
-    decide(fleet);
-    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
-}
-
-static void hosts_are_awaited_while_others_return(void **state)
-{
-    struct fleet *fleet = *state;
-    set_steps(fleet, "100%");
-    decide(fleet);
-    for (size_t i = 0; i < HOSTS; i++)
-        fleet->hosts[i].presence =
-            (struct presence){.entry = &fleet->entries[i], .seen_ms = START_MS};
-    decide(fleet);
-    for (size_t i = 1; i < HOSTS; i++) {
-        fleet->now_ms += STANDING_RECONNECT_MS;
-        fleet->hosts[i].presence.is_connected = true;
-        decide(fleet);
-        assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
-    }
-    /* A host that leaves and returns a second time does not prolong the wait for h0. */
-    fleet->hosts[1].presence.is_connected = false;
-    fleet->hosts[1].presence.seen_ms = fleet->now_ms;
-    decide(fleet);
-    fleet->now_ms += STANDING_RECONNECT_MS;
-    fleet->hosts[1].presence.is_connected = true;
-    decide(fleet);
-    fleet->now_ms++;
-    decide(fleet);
-    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
-    assert_string_equal(fleet->decision.cause, "h0: it has reached no member for 30 s");
-}
-
-static void a_bad_change_reaches_few_of_the_failing_hosts(void **state)
-{
-    struct fleet *fleet = *state;
-    fleet->record.policy.max_failures = 1;
-    for (size_t i = 0; i < HOSTS; i++)
-        report(fleet, i, BASE, HOOK_FAILED);
-    assert_int_equal(decide(fleet), 1);
-    report(fleet, 0, TARGET, HOOK_FAILED);
-    assert_int_equal(decide(fleet), 3);
-    report(fleet, 1, TARGET, HOOK_FAILED);
-    assert_int_equal(decide(fleet), 3);
-    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
-}
-
-static void each_retry_selects_another_failing_host(void **state)
-{
-    struct fleet *fleet = *state;
-    for (size_t i = 0; i < HOSTS; i++)
-        report(fleet, i, BASE, HOOK_FAILED);
-    for (size_t retries = 0; retries <= HOSTS; retries++) {
-        for (int repeats = 0; repeats < 2; repeats++) {
-            assert_int_equal(decide(fleet), 1U << retries % HOSTS);
-            buf_clear(&fleet->admitted);
-        }
-        losses_retry(&fleet->record.losses);
-    }
-}
-
-static void a_bake_ends_only_after_a_recent_probe(void **state)
-{
-    struct fleet *fleet = *state;
-    fleet->record.policy.bake_ms = 8000;
-    decide(fleet);
-    succeed(fleet, 1);
-    fleet->entries[0].report.hook.passes = 1;
-    fleet->entries[0].probed_ms = fleet->now_ms;
-    decide(fleet);
-    fleet->now_ms += 9000;
-    assert_int_equal(decide(fleet), 1);
-    assert_string_equal(fleet->decision.progress.late_hosts, "h0: its probe has not ended");
-    fleet->entries[0].probed_ms = fleet->now_ms;
-    assert_int_not_equal(decide(fleet), 1);
-}
-
-static void a_host_that_a_failed_change_has_cut_off_is_not_replaced(void **state)
-{
-    struct fleet *fleet = *state;
-    fleet->record.result_count = 1;
-    fleet->record.results[0] =
-        (struct rollout_result){.outcome = ROLLOUT_FAILED, .first = BASE + 1, .target = BASE + 1};
-    report(fleet, 7, BASE + 1, HOOK_SUCCEEDED);
-    fleet->hosts[7].presence.is_connected = false;
-    assert_int_equal(decide(fleet), 1U << 7);
-    fleet->now_ms += STEPS_PATIENCE_MS + 1;
-    assert_int_equal(decide(fleet), 1U << 7);
-    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
-}
-
-static void a_key_with_the_name_of_the_folder_is_no_change(void **state)
-{
-    struct fleet *fleet = *state;
-    struct history_difference keys[] = {{.key = BYTES_LITERAL("/a")},
-                                        {.key = BYTES_LITERAL("/a/conf")}};
-    for (size_t count = 1; count <= ARRAY_COUNT(keys); count++) {
-        extent_release(&fleet->extent);
-        extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
-                   &(struct history_result){.differences = keys, .count = count});
-        assert_int_equal(extent_touches(&fleet->extent, BYTES_LITERAL("/")), count > 1);
-        decide(fleet);
-        assert_int_equal(fleet->decision.verdict, count > 1 ? STEPS_CONTINUE : STEPS_CONFIRM);
-    }
-}
-
-/* ---- LEVEL_SAFEGUARDS ---- */
-
 /* Begins a new attempt that sets one file to content, and a second file to other unless that is 0.
  * The numbers are digests, so an attempt with the same number repeats that change. */
 static void begin(struct fleet *fleet, uint64_t content, uint64_t other)
@@ -379,16 +125,26 @@ static void begin(struct fleet *fleet, uint64_t content, uint64_t other)
     decide(fleet);
 }
 
-static int setup_safeguards(void **state)
+static int setup(void **state)
 {
-    setup(state);
-    struct fleet *fleet = *state;
-    fleet->has_safeguards = true;
+    struct fleet *fleet = *state = calloc(1, sizeof *fleet);
+    fleet->record =
+        (struct rollout_record){.state = ROLLOUT_RUNNING, .confirmed = BASE, .base = BASE};
+    set_steps(fleet, "1,25%,100%");
+    fleet->now_ms = START_MS;
     fleet->revision = TARGET - 1;
     fleet->members =
         (struct report_page){.source_count = 1, .sources = {{.id = 1, .complete_ms = INT64_MAX}}};
     for (size_t i = 0; i < HOSTS; i++) {
-        fleet->hosts[i].presence.member = &fleet->members.sources[0];
+        (void)snprintf(fleet->names[i], sizeof fleet->names[i], "h%zu", i);
+        fleet->entries[i].id.size = 1;
+        fleet->hosts[i] = (struct roster_host){.number = i + 1,
+                                               .name = fleet->names[i],
+                                               .group = "web",
+                                               .prefix = BYTES_LITERAL("/a/"),
+                                               .presence = {.entry = &fleet->entries[i],
+                                                            .member = &fleet->members.sources[0],
+                                                            .is_connected = true}};
         report(fleet, i, BASE, HOOK_SUCCEEDED);
     }
     begin(fleet, 1, 0);
@@ -403,6 +159,210 @@ static unsigned answer(struct fleet *fleet, size_t first)
             fleet->entries[i].report.tested = fleet->test;
     return decide(fleet);
 }
+
+/* Like decide, with hosts that answer each test at once. */
+static unsigned advance(struct fleet *fleet)
+{
+    uint64_t test = fleet->test;
+    unsigned bits = answer(fleet, 0);
+    return fleet->test == test ? bits : answer(fleet, 0);
+}
+
+static void each_step_waits_for_its_hosts_and_bakes(void **state)
+{
+    struct fleet *fleet = *state;
+    const size_t counts[] = {1, 5, HOSTS};
+    fleet->record.policy.bake_ms = 1000;
+    for (size_t step = 0; step < ARRAY_COUNT(counts); step++) {
+        unsigned admitted = (1U << counts[step]) - 1;
+        assert_int_equal(advance(fleet), admitted);
+        succeed(fleet, counts[step] - 1);
+        fleet->now_ms += 5000;
+        assert_int_equal(advance(fleet), admitted);
+        assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_RESULTS);
+        succeed(fleet, counts[step]);
+        assert_int_equal(advance(fleet), admitted);
+        fleet->now_ms += 999;
+        assert_int_equal(advance(fleet), admitted);
+        assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_BAKE);
+        assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+        fleet->now_ms++;
+    }
+    advance(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+static void a_tolerated_failure_is_no_success(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.max_failures = 1;
+    assert_int_equal(advance(fleet), 1);
+    report(fleet, 0, TARGET, HOOK_FAILED);
+    assert_int_equal(advance(fleet), 3);
+    assert_int_equal(fleet->decision.step, 0);
+    report(fleet, 1, TARGET, HOOK_FAILED);
+    assert_int_equal(advance(fleet), 3);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    assert_string_equal(fleet->decision.cause,
+                        "h0: exit status 1: bad line; h1: exit status 1: bad line");
+}
+
+static void hosts_that_cannot_judge_the_change_are_passed_over(void **state)
+{
+    struct fleet *fleet = *state;
+    /* h0 is absent, h1 fails already, the change does not touch h2, and the prefix of h3 also
+     * contains the folder of another policy. */
+    fleet->hosts[0].presence.is_connected = false;
+    report(fleet, 1, BASE, HOOK_FAILED);
+    fleet->hosts[2].prefix = BYTES_LITERAL("/a/db/");
+    fleet->hosts[3].prefix = BYTES_LITERAL("/");
+    rollout_folders_append(BYTES_LITERAL("/b/"), &fleet->folders);
+    assert_int_equal(advance(fleet), 1U << 4);
+    assert_int_equal(fleet->decision.progress.concerned, HOSTS - 4);
+    assert_string_equal(fleet->decision.progress.excused_hosts,
+                        "h0: absent; h1: exit status 1: bad line; h3: two policies concern it");
+}
+
+static void a_host_with_a_failed_state_is_first(void **state)
+{
+    struct fleet *fleet = *state;
+    report(fleet, 7, TARGET - 1, HOOK_FAILED);
+    assert_int_equal(advance(fleet), 1U << 7);
+}
+
+static void the_hosts_that_test_most_are_first(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "2,100%");
+    report(fleet, 0, BASE, HOOK_NONE);
+    fleet->entries[9].report.has_probe = true;
+    assert_int_equal(advance(fleet), 1U << 9 | 1U << 1);
+}
+
+static void a_bake_begins_again_without_its_host(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.bake_ms = 1000;
+    advance(fleet);
+    succeed(fleet, 1);
+    advance(fleet);
+    fleet->hosts[0].number = 0; /* it is revoked */
+    assert_int_equal(advance(fleet), 2);
+    fleet->now_ms += 1000;
+    succeed(fleet, 2);
+    assert_int_equal(advance(fleet), 2);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_BAKE);
+}
+
+static void failing_hosts_get_a_change_that_may_repair_them(void **state)
+{
+    struct fleet *fleet = *state;
+    for (size_t i = 0; i < HOSTS; i++)
+        report(fleet, i, BASE, HOOK_FAILED);
+    assert_int_equal(advance(fleet), 1);
+    succeed(fleet, 1);
+    advance(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+static void a_group_must_have_a_success(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "canary,100%");
+    fleet->hosts[5].group = "canary";
+    fleet->hosts[5].presence.is_connected = false;
+    assert_int_equal(advance(fleet), 0);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_HOSTS);
+    fleet->hosts[5].presence.is_connected = true;
+    assert_int_equal(advance(fleet), 1U << 5);
+}
+
+static void an_admitted_host_that_vanishes_has_failed(void **state)
+{
+    struct fleet *fleet = *state;
+    assert_int_equal(advance(fleet), 1);
+    fleet->hosts[0].presence.is_connected = false;
+    fleet->hosts[0].presence.seen_ms = START_MS;
+    fleet->now_ms += STEPS_PATIENCE_MS;
+    advance(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+    fleet->now_ms++;
+    advance(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+}
+
+static void hosts_are_awaited_while_others_return(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "100%");
+    advance(fleet);
+    for (size_t i = 0; i < HOSTS; i++)
+        fleet->hosts[i].presence =
+            (struct presence){.entry = &fleet->entries[i], .seen_ms = START_MS};
+    advance(fleet);
+    for (size_t i = 1; i < HOSTS; i++) {
+        fleet->now_ms += STANDING_RECONNECT_MS;
+        fleet->hosts[i].presence.is_connected = true;
+        advance(fleet);
+        assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+    }
+    /* A host that leaves and returns a second time does not prolong the wait for h0. */
+    fleet->hosts[1].presence.is_connected = false;
+    fleet->hosts[1].presence.seen_ms = fleet->now_ms;
+    advance(fleet);
+    fleet->now_ms += STANDING_RECONNECT_MS;
+    fleet->hosts[1].presence.is_connected = true;
+    advance(fleet);
+    fleet->now_ms++;
+    advance(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    assert_string_equal(fleet->decision.cause, "h0: it has reached no member for 30 s");
+}
+
+static void a_bad_change_reaches_few_of_the_failing_hosts(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.max_failures = 1;
+    for (size_t i = 0; i < HOSTS; i++)
+        report(fleet, i, BASE, HOOK_FAILED);
+    assert_int_equal(advance(fleet), 1);
+    report(fleet, 0, TARGET, HOOK_FAILED);
+    assert_int_equal(advance(fleet), 3);
+    report(fleet, 1, TARGET, HOOK_FAILED);
+    assert_int_equal(advance(fleet), 3);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+}
+
+static void each_retry_selects_another_failing_host(void **state)
+{
+    struct fleet *fleet = *state;
+    for (size_t i = 0; i < HOSTS; i++)
+        report(fleet, i, BASE, HOOK_FAILED);
+    for (size_t retries = 0; retries <= HOSTS; retries++) {
+        for (int repeats = 0; repeats < 2; repeats++) {
+            assert_int_equal(advance(fleet), 1U << retries % HOSTS);
+            buf_clear(&fleet->admitted);
+        }
+        losses_retry(&fleet->record.losses);
+    }
+}
+
+static void a_key_with_the_name_of_the_folder_is_no_change(void **state)
+{
+    struct fleet *fleet = *state;
+    struct history_difference keys[] = {{.key = BYTES_LITERAL("/a")},
+                                        {.key = BYTES_LITERAL("/a/conf")}};
+    for (size_t count = 1; count <= ARRAY_COUNT(keys); count++) {
+        extent_release(&fleet->extent);
+        extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
+                   &(struct history_result){.differences = keys, .count = count});
+        assert_int_equal(extent_touches(&fleet->extent, BYTES_LITERAL("/")), count > 1);
+        advance(fleet);
+        assert_int_equal(fleet->decision.verdict, count > 1 ? STEPS_CONTINUE : STEPS_CONFIRM);
+    }
+}
+
+/* ---- tests, outages and losses ---- */
 
 static unsigned show_target(struct fleet *fleet, size_t host, enum hook_outcome outcome)
 {
@@ -462,16 +422,6 @@ static void a_host_tests_the_confirmed_files_first(void **state)
     assert_int_equal(decide(fleet), 0);
     fleet->now_ms += STEPS_TEST_MS + 1;
     assert_int_equal(decide(fleet), 1U << 2);
-}
-
-static void old_releases_are_last_among_equals(void **state)
-{
-    struct fleet *fleet = *state;
-    set_steps(fleet, "2,100%");
-    fleet->entries[0].report.takes_tests = fleet->entries[5].report.takes_tests = false;
-    fleet->entries[5].report.has_probe = true;
-    assert_int_equal(decide(fleet), 1U << 5);
-    assert_int_equal(answer(fleet, 0), 1U << 5 | 1U << 1);
 }
 
 static void a_success_needs_a_round_trip_after_the_bake(void **state)
@@ -695,13 +645,11 @@ static void a_return_is_a_failure_except_after_an_outage(void **state)
     assert_int_equal(fleet->decision.verdict, STEPS_RESTART);
 }
 
-#define WITH_SAFEGUARDS(test) cmocka_unit_test_setup_teardown(test, setup_safeguards, teardown)
 #define WITH_FLEET(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 static void a_failing_host_is_admitted_only_after_its_test(void **state)
 {
     struct fleet *fleet = *state;
-    fleet->has_safeguards = true;
     for (size_t i = 0; i < HOSTS; i++)
         report(fleet, i, BASE, HOOK_FAILED);
     assert_int_equal(decide(fleet), 0);
@@ -1018,46 +966,43 @@ int main(void)
         WITH_FLEET(hosts_are_awaited_while_others_return),
         WITH_FLEET(each_retry_selects_another_failing_host),
         WITH_FLEET(a_bad_change_reaches_few_of_the_failing_hosts),
-        WITH_FLEET(a_bake_ends_only_after_a_recent_probe),
-        WITH_FLEET(a_host_that_a_failed_change_has_cut_off_is_not_replaced),
         WITH_FLEET(a_key_with_the_name_of_the_folder_is_no_change),
-        WITH_SAFEGUARDS(a_host_tests_the_confirmed_files_first),
-        WITH_SAFEGUARDS(old_releases_are_last_among_equals),
-        WITH_SAFEGUARDS(a_success_needs_a_round_trip_after_the_bake),
-        WITH_SAFEGUARDS(the_first_host_is_expected_to_reconnect),
-        WITH_SAFEGUARDS(a_clean_stop_is_no_verdict),
-        WITH_SAFEGUARDS(a_change_that_stops_hosts_gets_three_attempts),
-        WITH_SAFEGUARDS(an_outage_is_awaited_and_blames_no_host),
-        WITH_SAFEGUARDS(a_host_that_is_cut_off_blocks_only_its_change),
-        WITH_SAFEGUARDS(repeats_reach_only_the_lost_host),
-        WITH_SAFEGUARDS(after_two_losses_a_lost_host_must_succeed),
-        WITH_SAFEGUARDS(a_lost_host_recovers_by_its_probe_despite_a_broken_check),
-        WITH_SAFEGUARDS(a_host_that_rejects_an_earlier_return_is_failing),
-        WITH_SAFEGUARDS(a_failing_host_that_was_tried_counts_towards_two_losses),
-        WITH_SAFEGUARDS(a_host_that_has_recovered_is_first_again),
-        WITH_SAFEGUARDS(a_percentage_is_of_the_admitted_hosts),
-        WITH_SAFEGUARDS(a_cloned_host_gives_no_verdict),
-        WITH_SAFEGUARDS(only_a_lasting_problem_is_a_failure),
-        WITH_SAFEGUARDS(a_return_is_a_failure_except_after_an_outage),
-        WITH_SAFEGUARDS(a_loss_without_a_changed_file_has_no_repeat),
-        WITH_SAFEGUARDS(a_host_that_connects_late_is_tested_and_counts),
-        WITH_SAFEGUARDS(an_old_loss_blocks_only_its_own_change),
-        WITH_SAFEGUARDS(the_clean_stops_of_release_0_5_block_nothing),
-        WITH_SAFEGUARDS(a_silent_minority_prolongs_the_last_bake),
-        WITH_SAFEGUARDS(a_silent_half_fails_the_last_step),
-        WITH_SAFEGUARDS(tolerated_silence_prolongs_nothing),
-        WITH_SAFEGUARDS(the_first_admission_waits_briefly_for_all_probes),
-        WITH_SAFEGUARDS(a_tenth_may_begin_to_fail),
-        WITH_SAFEGUARDS(victims_are_next_also_in_an_early_repeat),
-        WITH_SAFEGUARDS(a_repeat_in_an_incident_is_inconclusive),
-        WITH_SAFEGUARDS(vanished_hosts_test_a_change_one_by_one),
-        WITH_SAFEGUARDS(no_change_is_held_for_ephemeral_hosts),
-        WITH_SAFEGUARDS(a_sync_client_precedes_a_mount),
-        WITH_SAFEGUARDS(an_unaffected_host_is_replaced_and_never_blamed),
-        WITH_SAFEGUARDS(a_change_without_effect_needs_no_bake_and_one_test),
-        WITH_SAFEGUARDS(a_sync_client_that_cannot_install_is_not_replaced),
-        WITH_SAFEGUARDS(only_a_step_with_an_affected_host_bakes),
-        WITH_SAFEGUARDS(a_one_shot_host_is_not_admitted_nor_forgiven),
+        WITH_FLEET(a_host_tests_the_confirmed_files_first),
+        WITH_FLEET(a_success_needs_a_round_trip_after_the_bake),
+        WITH_FLEET(the_first_host_is_expected_to_reconnect),
+        WITH_FLEET(a_clean_stop_is_no_verdict),
+        WITH_FLEET(a_change_that_stops_hosts_gets_three_attempts),
+        WITH_FLEET(an_outage_is_awaited_and_blames_no_host),
+        WITH_FLEET(a_host_that_is_cut_off_blocks_only_its_change),
+        WITH_FLEET(repeats_reach_only_the_lost_host),
+        WITH_FLEET(after_two_losses_a_lost_host_must_succeed),
+        WITH_FLEET(a_lost_host_recovers_by_its_probe_despite_a_broken_check),
+        WITH_FLEET(a_host_that_rejects_an_earlier_return_is_failing),
+        WITH_FLEET(a_failing_host_that_was_tried_counts_towards_two_losses),
+        WITH_FLEET(a_host_that_has_recovered_is_first_again),
+        WITH_FLEET(a_percentage_is_of_the_admitted_hosts),
+        WITH_FLEET(a_cloned_host_gives_no_verdict),
+        WITH_FLEET(only_a_lasting_problem_is_a_failure),
+        WITH_FLEET(a_return_is_a_failure_except_after_an_outage),
+        WITH_FLEET(a_loss_without_a_changed_file_has_no_repeat),
+        WITH_FLEET(a_host_that_connects_late_is_tested_and_counts),
+        WITH_FLEET(an_old_loss_blocks_only_its_own_change),
+        WITH_FLEET(the_clean_stops_of_release_0_5_block_nothing),
+        WITH_FLEET(a_silent_minority_prolongs_the_last_bake),
+        WITH_FLEET(a_silent_half_fails_the_last_step),
+        WITH_FLEET(tolerated_silence_prolongs_nothing),
+        WITH_FLEET(the_first_admission_waits_briefly_for_all_probes),
+        WITH_FLEET(a_tenth_may_begin_to_fail),
+        WITH_FLEET(victims_are_next_also_in_an_early_repeat),
+        WITH_FLEET(a_repeat_in_an_incident_is_inconclusive),
+        WITH_FLEET(vanished_hosts_test_a_change_one_by_one),
+        WITH_FLEET(no_change_is_held_for_ephemeral_hosts),
+        WITH_FLEET(a_sync_client_precedes_a_mount),
+        WITH_FLEET(an_unaffected_host_is_replaced_and_never_blamed),
+        WITH_FLEET(a_change_without_effect_needs_no_bake_and_one_test),
+        WITH_FLEET(a_sync_client_that_cannot_install_is_not_replaced),
+        WITH_FLEET(only_a_step_with_an_affected_host_bakes),
+        WITH_FLEET(a_one_shot_host_is_not_admitted_nor_forgiven),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -544,7 +544,6 @@ static void test_a_listed_value_keeps_its_xattrs(void **state)
 {
     struct sim_mount *mount = *state;
     mount->is_root = true;
-    kv_direct_set_level(&mount->direct, LEVEL_FILES);
     make_folder_with_value(mount, "/d", "security.capability");
     make_folder_with_value(mount, "/e", "user.just.as.long.x");
     /* A member that is alone, and has seen no change, caches what a listing shows. */

@@ -127,8 +127,8 @@ static void swap_files_are_those_of_editors(void **state)
 
 static struct {
     struct tree *tree;
-    bool is_old;          /* set by the test: respond as release 0.3 does */
-    bool refuses_runs;    /* likewise: as release 1.2 does */
+    bool omits_traits;    /* set by the test, so that each revision is read */
+    bool refuses_runs;    /* likewise: respond as release 1.2 does */
     size_t request_count; /* requests that it has received */
 } member;
 
@@ -138,12 +138,10 @@ enum err_code client_query_history(struct client *client, const struct history_q
     (void)client;
     (void)err;
     member.request_count++;
-    if (member.is_old && (query->kind == HISTORY_EFFECT || query->kind == HISTORY_EFFECTS))
-        return ERR_INVALID;
     if (member.refuses_runs && query->kind == HISTORY_EFFECTS)
         return ERR_INVALID;
     struct history_query known = *query;
-    if (member.is_old)
+    if (member.omits_traits)
         known.tested_traits = 0;
     return try_query(member.tree, known, ret);
 }
@@ -169,7 +167,7 @@ static struct tree *begin(void **state)
 {
     member.tree = *state;
     member.tree->unchecked = true;
-    member.is_old = member.refuses_runs = false;
+    member.omits_traits = member.refuses_runs = false;
     return member.tree;
 }
 
@@ -284,8 +282,8 @@ static void commands_interleave(void **state)
     run("touch", 3, put("/d/t"));
     run("cp", 1, put("/d/last"));
     kv_rev outside = run("cp", 1, put("/other"));
-    for (int is_old = 0; is_old < 2; is_old++) {
-        member.is_old = is_old;
+    for (int refuses_runs = 0; refuses_runs < 2; refuses_runs++) {
+        member.refuses_runs = refuses_runs;
         assert_log("/d", (struct command_query){0}, all);
         assert_pages("/d", all);
     }
@@ -315,8 +313,8 @@ static void an_entry_has_the_net_effect(void **state)
     tree->clock += 10 * SECOND;
     run("vim", 2, removal("/d/.f.swp", ""));
     run("mv", 3, renaming("/d/f", "/d/g"));
-    for (int is_old = 0; is_old < 2; is_old++) {
-        member.is_old = is_old;
+    for (int refuses_runs = 0; refuses_runs < 2; refuses_runs++) {
+        member.refuses_runs = refuses_runs;
         assert_log("/d", (struct command_query){0},
                    "mv*1 renamed /d/f -> /d/g;vim*5 modified /d/f;rsync*2 created /d/f;");
         assert_log("/d/g", (struct command_query){0}, file);
@@ -421,14 +419,14 @@ static void read_filtered(const char *key, size_t filter, struct buf *text)
     merged_log_free(log);
 }
 
-/* An old member reports no traits, so each revision is read. Returns the requests to a new one. */
+/* Without traits, each revision is read. Returns the number of requests with them. */
 static size_t assert_same_with_traits(const char *key, size_t filter)
 {
     struct buf expected = {0}, text = {0};
-    member.is_old = true;
+    member.omits_traits = true;
     read_filtered(key, filter, &expected);
     buf_append_u8(&expected, '\0');
-    member.is_old = false;
+    member.omits_traits = false;
     member.request_count = 0;
     read_filtered(key, filter, &text);
     assert_text(&text, (const char *)expected.data);

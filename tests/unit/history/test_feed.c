@@ -151,7 +151,7 @@ static void changes_continue_within_and_between_revisions(void **state)
 static void a_jump_continues_at_each_change(void **state)
 {
     (void)state;
-    struct feed_query jump = {.takes_jumps = true, .wants_jump = true};
+    struct feed_query jump = {.wants_jump = true};
     assert_true(read_with_each_padding(jump).among_changes);
 }
 

@@ -6,6 +6,7 @@
 #include "cluster/peer/peer.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
+#include "proto/level.h"
 #include "tests/sim/door/sim_net.h"
 #include "tests/test.h"
 
@@ -200,7 +201,8 @@ static const struct sim_net_faults good_net = {
 static int setup_empty(void **state)
 {
     (void)state;
-    memset(members, 0, sizeof(members));
+    for (raft_id id = 0; id <= MEMBERS; id++)
+        members[id] = (struct member){.level = LEVEL_KNOWN};
     sim = sim_net_new(7);
     sim_net_set_faults(sim, &good_net);
     sim_net_on_frames(sim, frame_measure);

@@ -63,8 +63,12 @@ static void stranger_write(struct buf *bytes)
 }
 
 /* The hello of member 2. In peer_fixture.h, a generation is 1000 plus the id. */
-static const struct frame_hello good_hello = {
-    .version = FRAME_VERSION, .cluster_id = CLUSTER, .from = 2, .to = 1, .generation = 1002};
+static const struct frame_hello good_hello = {.version = FRAME_VERSION,
+                                              .cluster_id = CLUSTER,
+                                              .from = 2,
+                                              .to = 1,
+                                              .generation = 1002,
+                                              .level = LEVEL_KNOWN};
 
 /* Opens a new connection to member 1, and sends hello. */
 static void stranger_hello(const struct frame_hello *hello)

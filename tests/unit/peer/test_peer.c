@@ -525,24 +525,31 @@ static void test_new_address(void **state)
     assert_int_equal(members[2].heard_count, 1);
 }
 
-/* Both know no level. One of them may have connected while the entry that raises it was on its way. */
+/* Member 2 knows one level less. It may have connected while the entry that raises it was on its way. */
 static void test_the_level_rises_while_connected(void **state)
 {
     (void)state;
-    peers_require_level(members[1].peers, 0);
-    run_ms(10);
+    char text[ERR_TEXT_SIZE];
+    member_crash(2);
+    members[2].level = LEVEL_KNOWN - 1;
+    member_start(2);
+    acquaint(1, 2);
+    peers_require_level(members[1].peers, LEVEL_KNOWN - 1);
+    run_ms(2000);
     assert_true(status_of(1, 2).connected && status_of(1, 2).heard);
     inside = true;
-    peers_require_level(members[1].peers, 1);
+    peers_require_level(members[1].peers, LEVEL_KNOWN);
     inside = false;
     for (int i = 0; i < 2; i++) {
         assert_false(status_of(1, 2).connected || status_of(1, 2).heard);
         run_ms(2000);
     }
     assert_int_equal(members[2].why, PEER_REFUSED_VERSION);
-    assert_string_equal(members[2].refused_text,
-                        "the cluster uses level 1, and the program of member 0000000000000002 knows levels up to 0: "
-                        "start it with the newer version of concordfs that the other members have");
+    snprintf(text, sizeof text,
+             "the cluster uses level %d, and the program of member 0000000000000002 knows levels up to %d: "
+             "start it with the newer version of concordfs that the other members have",
+             LEVEL_KNOWN, LEVEL_KNOWN - 1);
+    assert_string_equal(members[2].refused_text, text);
 }
 
 static void test_listen_errors(void **state)

@@ -3,27 +3,8 @@
 
 #include "cluster/peer/pacer.h"
 #include "proto/base/mem.h"
-#include "proto/level.h"
 
 #define KIND (PEER_KIND_OWN + 1)
-
-static void start_pair(uint64_t level_of_second)
-{
-    setup_empty(NULL);
-    members[1].level = LEVEL_PACING;
-    members[2].level = level_of_second;
-    member_start(1);
-    member_start(2);
-    acquaint(1, 2);
-    run_ms(10);
-}
-
-static int setup_paced(void **state)
-{
-    (void)state;
-    start_pair(LEVEL_PACING);
-    return 0;
-}
 
 static void send_append(raft_index index, size_t size)
 {
@@ -89,17 +70,6 @@ static void a_dropped_backlog_leaves_the_connection_usable(void **state)
     assert_int_equal(members[2].heard_count, 1);
     assert_heard(2, 0, RAFT_MSG_APP, 3);
     assert_int_equal(members[1].lost[2][PEER_RAFT], 0);
-}
-
-static void an_older_peer_gets_whole_frames_without_a_limit(void **state)
-{
-    (void)state;
-    start_pair(LEVEL_PACING - 1);
-    block_behind_large_append();
-    assert_heard(2, 0, RAFT_MSG_APP, 1);
-    assert_heard(2, 1, RAFT_MSG_APP, 2);
-    assert_int_equal(status_of(1, 2).link.round_trip_ns, 0);
-    sim_net_mend_all(sim);
 }
 
 static void send_random_frame(struct rand *rand, struct buf *sent)
@@ -176,14 +146,13 @@ static void random_parts_are_joined_or_refused(void **state)
     }
 }
 
-#define PACED(name) cmocka_unit_test_setup_teardown(name, setup_paced, teardown_all)
+#define PACED(name) cmocka_unit_test_setup_teardown(name, setup_pair, teardown_all)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         PACED(heartbeats_and_votes_pass_a_large_append),
         PACED(a_dropped_backlog_leaves_the_connection_usable),
-        cmocka_unit_test_teardown(an_older_peer_gets_whole_frames_without_a_limit, teardown_all),
         PACED(each_kind_of_traffic_arrives_whole_and_in_its_order),
         cmocka_unit_test_setup_teardown(random_parts_are_joined_or_refused, setup_one,
                                         teardown_stranger),

@@ -4,6 +4,7 @@
 #include "cluster/peer/frame.h"
 #include "cluster/peer/peer.h"
 #include "proto/base/check.h"
+#include "proto/level.h"
 
 #define CLUSTER 0xc1
 
@@ -76,6 +77,7 @@ static void member_start(struct pair *pair, raft_id id, const char *address)
         .cluster_id = CLUSTER,
         .member_id = id,
         .generation = 1000 + id,
+        .level = LEVEL_KNOWN,
         .handler = {.message = on_message, .frame = on_frame, .unreachable = on_unreachable,
                     .connection_lost = on_lost, .context = member},
     });

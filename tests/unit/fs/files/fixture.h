@@ -26,7 +26,6 @@
 static inline int setup_files(void **state)
 {
     setup(state);
-    kv_direct_set_level(&((struct sim_mount *)*state)->direct, LEVEL_KNOWN);
     sim_mount_expire_timers(*state); /* a new mount looks for the leases of an earlier daemon */
     return 0;
 }

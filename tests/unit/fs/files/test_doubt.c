@@ -326,17 +326,6 @@ static void a_job_beside_orphans_keeps_the_mark(void **state)
     assert_finished(mount, "a");
 }
 
-static void a_lower_level_saves_without_the_mark(void **state)
-{
-    struct sim_mount *mount = *state;
-    kv_direct_set_level(&mount->direct, LEVEL_GENERATIONS);
-    struct sim_file file = echo(mount, P1, "a");
-    kv_rev revision = store_revision(mount->direct.store);
-    assert_finished(mount, "a");
-    release(mount, &file);
-    assert_int_equal(store_revision(mount->direct.store), revision);
-}
-
 static void the_mark_does_not_take_the_last_space_of_the_quota(void **state)
 {
     (void)state;
@@ -374,8 +363,6 @@ int main(void)
         WITH_FILES(a_killed_writer_leaves_the_mark),
         WITH_FILES(a_job_beside_orphans_keeps_the_mark),
         WITH_FILES(orphans_keep_the_mark_for_their_second),
-        cmocka_unit_test_setup_teardown(a_lower_level_saves_without_the_mark, setup,
-                                        teardown_files),
         cmocka_unit_test(the_mark_does_not_take_the_last_space_of_the_quota),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -394,17 +394,6 @@ static void the_first_change_of_a_value_does_not_copy_it(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
-static void below_level_mounts_a_value_is_saved_whole(void **state)
-{
-    struct sim_mount *mount = *state;
-    kv_direct_set_level(&mount->direct, LEVEL_FILES);
-    struct sim_file file = begin_whole(mount, O_RDWR, 100000);
-    write_both(mount, &file, 200000, 100);
-    assert_in_range(cost_of_save(mount, &file), 200100, 201000);
-    assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 0);
-    assert_int_equal(sim_close(mount, &file), 0);
-}
-
 static void appends_cost_little_and_leave_few_pieces(void **state)
 {
     struct sim_mount *mount = *state;
@@ -611,7 +600,6 @@ int main(void)
         WITH_FILES(without_space_for_a_copy_the_reader_gets_an_error),
         WITH_FILES(appends_of_two_writers_stay_a_short_list),
         WITH_FILES(the_first_change_of_a_value_does_not_copy_it),
-        WITH_FILES(below_level_mounts_a_value_is_saved_whole),
         WITH_FILES(appends_cost_little_and_leave_few_pieces),
         WITH_FILES(holes_cost_nothing),
         WITH_FILES(a_file_that_loses_much_is_one_value_again),

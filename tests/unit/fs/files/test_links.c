@@ -74,14 +74,6 @@ static void an_append_through_a_new_name_is_not_overwritten(void **state)
     assert_int_equal(conflicts_count(mount->fs), 1);
 }
 
-/* WITH_MOUNT leaves the store at the first feature level, which has no hard links. */
-static void a_mount_of_a_cluster_with_an_old_member_makes_none(void **state)
-{
-    struct sim_mount *mount = *state;
-    kv_direct_other_put(&mount->direct, "/a", "hello");
-    assert_int_equal(link_to(mount, "a", "b"), -EPERM);
-}
-
 /* ---- against a model ---- */
 
 static const char *const keys[NAMES] = {"/a", "/b", "/c", "/d", "/e"};
@@ -195,7 +187,6 @@ int main(void)
         WITH_FILES(content_counts_once),
         WITH_FILES(an_open_file_is_saved_to_a_name_that_it_never_knew),
         WITH_FILES(an_append_through_a_new_name_is_not_overwritten),
-        WITH_MOUNT(a_mount_of_a_cluster_with_an_old_member_makes_none),
         WITH_FILES(random_changes_keep_the_names_of_a_file_equal),
     };
     rand_init(&chance, 1);

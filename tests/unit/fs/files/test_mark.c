@@ -161,15 +161,6 @@ static void a_new_file_that_never_pauses_gets_its_name(void **state)
     assert_value(mount, "/f", "abc");
 }
 
-static void a_lower_level_has_no_mark(void **state)
-{
-    struct sim_mount *mount = *state;
-    kv_direct_set_level(&mount->direct, LEVEL_GENERATIONS);
-    struct sim_file file = create(mount, O_WRONLY | O_EXCL, "a");
-    assert_false(is_marked(mount));
-    assert_close_finishes(mount, &file, 0);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -180,7 +171,6 @@ int main(void)
         WITH_FILES(a_file_that_has_lost_writes_stays_unfinished_until_a_sync),
         WITH_FILES(a_replacement_that_never_pauses_gets_its_name),
         WITH_FILES(a_new_file_that_never_pauses_gets_its_name),
-        cmocka_unit_test_setup_teardown(a_lower_level_has_no_mark, setup, teardown_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -305,7 +305,6 @@ static void test_limit_on_the_disk(void **state)
         take_all(two, STAGED_BYTES_MAX / 4);
     }
     /* A file of the largest size can wait here until it is known to fit. */
-    kv_direct_set_level(&mount->direct, LEVEL_FILES);
     kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "max_file_size", "3221225472"); /* 3 GiB */
     if (spill && spill_room(spill, STAGED_DISK_KEPT) > 2 * STAGED_BYTES_MAX)
         assert_true(share_take_disk(one, fs_file_size_max(mount->fs) - one->disk));

@@ -4,7 +4,6 @@
 
 #include "fs/sync/export.h"
 #include "proto/acl.h"
-#include "proto/level.h"
 #include "proto/pieces.h"
 #include "tests/sim/door/kv_direct.h"
 
@@ -46,7 +45,6 @@ static int open_rig(void **state)
 {
     struct rig *rig = *state = mem_xzalloc(sizeof *rig);
     kv_direct_init(&rig->direct);
-    kv_direct_set_level(&rig->direct, LEVEL_GENERATIONS);
     rig->folder = test_folder_new();
     rig->options = (struct export_options){
         .kv = &rig->direct.kv,
