@@ -175,32 +175,10 @@ static int run(void *context)
     return daemon_exit(code);
 }
 
-/* Returns a file of the first start's command line, or NULL if it is gone. */
-static const char *find_file(const struct handover *handover, const char *path, struct arena *arena)
+/* Reduces the start options of a successor to its peers, since the data folder has all others. */
+static void keep_unstored_options(struct start_options *start)
 {
-    if (!path || strcmp(path, "none") == 0)
-        return NULL;
-    char *whole = handover_absolute(handover, path);
-    const char *found = access(whole, R_OK) == 0 ? arena_text(arena, bytes_of_text(whole)) : NULL;
-    free(whole);
-    return found;
-}
-
-/* Reduces the start options of a successor to its peers and certificates, since the data folder has
- * all others. The certificates are kept because releases up to 0.5 have stored only the targets of
- * their links, and a renewal points the links to other files. */
-static void keep_unstored_options(struct start_options *start, const struct handover *handover,
-                                  struct arena *arena)
-{
-    struct start_options kept = {
-        .is_successor = true,
-        .peer_count = start->peer_count,
-        .certificate = find_file(handover, start->certificate, arena),
-        .key = find_file(handover, start->key, arena),
-        .client_authority = find_file(handover, start->client_authority, arena),
-        .peer_certificate = find_file(handover, start->peer_certificate, arena),
-        .peer_key = find_file(handover, start->peer_key, arena),
-        .peer_authority = find_file(handover, start->peer_authority, arena)};
+    struct start_options kept = {.peer_count = start->peer_count};
     memcpy(kept.peers, start->peers, sizeof(kept.peers));
     *start = kept;
 }
@@ -224,7 +202,6 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
                                            .ready_fd = -1},
                                 .start = &arguments->start};
     struct err err = {0};
-    struct arena paths = {0};
     enum err_code code = ERR_OK;
     /* An ordinary user's default data folder is not the one that a line of fstab has for root. */
     const char *claimed = arguments->is_helper && geteuid() != 0 ? NULL : mountpoint;
@@ -234,7 +211,7 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
         code = founding_check_mountpoint(mountpoint, data_path,
                                          has_peers ? FOUNDING_WITH_PEERS : FOUNDING_ALONE, &err);
     if (!is_first)
-        keep_unstored_options(&arguments->start, arguments->handover, &paths);
+        keep_unstored_options(&arguments->start);
     else if (code == ERR_OK)
         code = daemon_try_folder(&self.daemon, data_path, claimed, &arguments->start, &err);
     /* A cluster that a failed mount has founded would block a later join. */
@@ -244,6 +221,5 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
     int status = code == ERR_OK ? mount_run(&self.mount, run, &self)
                                 : supervisor_status(code, cmd_fail("mount", code, &err));
     anchor_close(self.daemon.data);
-    arena_release(&paths);
     return status;
 }
