@@ -41,12 +41,16 @@ void daemon_tell(struct daemon *daemon, int status, const char *sentence);
 /* For a process that has forked the daemon: leaves telling to that, and releases the working
  * directory. */
 void daemon_leave_to_child(struct daemon *daemon);
+/* The exit status of a member that ended so. */
+int daemon_exit(enum err_code code);
 
-/* ---- what their command lines share ---- */
+/* ---- daemon_options.c ---- */
 
 /* The options of a member, which store into a struct start_options. */
 extern const struct option_row daemon_option_rows[];
 #define DAEMON_OPTIONS(type, field) {OPTION_GROUP(type, field, struct start_options, daemon_option_rows)}
+
+/* ---- daemon_folder.c ---- */
 
 /* The folder exists and is free, and the options fit it: refused while the user listens. An invitation that --join names is
  * read, if the folder is nobody's yet. Sets daemon->data, so that the daemon uses the folder that was checked. Refuses
@@ -60,7 +64,5 @@ enum err_code daemon_try_running(int folder_fd, const char *name, struct err *er
  * frees. INVALID: it is empty (an unset variable of a script, which would mean the working directory), or there is no
  * default. */
 enum err_code daemon_choose_folder(const char *named, char **ret_path, struct err *err) MUST_USE;
-/* The exit status of a member that ended so. */
-int daemon_exit(enum err_code code);
 
 #endif

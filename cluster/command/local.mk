@@ -36,6 +36,7 @@ libcluster_a_SOURCES += \
 	cluster/command/lost_watches.c cluster/command/lost_watches.h \
 	cluster/command/completion.c cluster/command/completion.h \
 	cluster/command/daemon.c cluster/command/daemon.h \
+	cluster/command/daemon_folder.c cluster/command/daemon_options.c \
 	cluster/command/log_file.c cluster/command/log_file.h \
 	cluster/command/etcd_variables.c cluster/command/etcd_variables.h \
 	cluster/command/init_process.c cluster/command/init_process.h \

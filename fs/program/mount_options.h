@@ -2,11 +2,12 @@
 #ifndef FS_MOUNT_OPTIONS_H
 #define FS_MOUNT_OPTIONS_H
 
+#include "cluster/start/option_table.h"
 #include "fs/kernel/selinux.h"
 #include "fs/tree/fs.h"
 
 #define MOUNT_RESTART_LIMIT_DEFAULT 3
-#define MOUNT_OPTIONS_MAX 112
+#define MOUNT_OPTIONS_MAX 128
 
 enum mount_restart { MOUNT_RESTART_OFF, MOUNT_RESTART_ON, MOUNT_RESTART_UNSAID };
 enum mount_times { MOUNT_TIMES_ARRIVAL, MOUNT_TIMES_CLUSTER, MOUNT_TIMES_UNSAID };
@@ -23,7 +24,6 @@ struct mount_options {
     uint32_t restart_limit;  /* crashes within a minute that end the mount */
     bool is_sloppy;          /* unknown options are passed over */
     const char *data_path;   /* data=; NULL: the default */
-    const char *member_name; /* name= */
     const char *owner;       /* chown= or owner=, for shown_owner_resolve; NULL: not said */
     const char *lost_owner;  /* an owner= of fstab that mount(8) has not passed on; NULL: none */
     bool has_fmask, has_ids; /* fmask= was given; uid= or gid= was */
@@ -35,11 +35,7 @@ struct mount_options {
     int64_t on_change_timeout_ms, probe_grace_ms; /* 0: the default */
     /* of a plain etcd; NULL: not said. certificate and key are its client's, too */
     const char *endpoints, *authority, *login, *password_file;
-    /* of the member; NULL: not said */
-    const char *listen, *advertise, *join, *listen_client, *certificate, *key, *client_authority;
-    const char *advertise_client, *listen_metrics, *progress, *listen_hosts, *advertise_hosts;
-    const char *peer_certificate, *peer_key, *peer_authority, *open_clients;
-    bool learner;
+    struct start_options start;            /* those of a member */
     bool is_named[MOUNT_OPTIONS_MAX];      /* for mount_options_names */
     bool is_replaced[MOUNT_OPTIONS_MAX];   /* for mount_options_is_replaced */
     const char *values[MOUNT_OPTIONS_MAX]; /* for mount_options_get */

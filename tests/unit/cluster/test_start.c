@@ -172,6 +172,26 @@ static void only_an_old_port_without_certificates_may_be_migrated(void **state)
     assert_int_equal(open_clients_after((struct start_options){.client_authority = "none"}), OPEN_CLIENTS_NO);
 }
 
+/* A member whose disk is full can upgrade only if its file needs no change. */
+static void the_options_of_1_2_keep_their_bytes(void **state)
+{
+    static const char stored[] =
+        "concordfs options\nlisten h:1\nadvertise h:2\nlisten-client h:3,h:4\nopen-clients yes\n"
+        "advertise-client https://h:5\nlisten-metrics h:6\nlisten-hosts h:7\nadvertise-hosts h:8\n"
+        "watch-progress 5000\ncert /a b\nkey /c\nclient-ca /d\npeer-cert /e\npeer-key /f\npeer-ca /g\n"
+        "peer-cert-link /h\npeer-key-link /i\npeer-ca-link /j\nauth-token simple\nbcrypt-cost 4\n"
+        "auth-token-ttl 60\nfirst-cluster 18446744073709551615\nlearner\n";
+    struct buf kept = {0};
+    (void)state;
+    become_member(1, "x");
+    store_options(stored);
+    decide((struct start_options){0});
+    assert_ok(textfile_read(folder.disk, "options", &kept, NULL));
+    buf_append_u8(&kept, 0);
+    assert_string_equal((const char *)kept.data, stored);
+    buf_release(&kept);
+}
+
 static void keep_peer_files(const char *path, const char *resolved, const char *link)
 {
     decide((struct start_options){.peer_certificate = path, .peer_key = path, .peer_authority = path});
@@ -322,6 +342,7 @@ int main(void)
         IN_FOLDER(alone), IN_FOLDER(one_of_the_first), IN_FOLDER(what_clients_need_is_kept),
         IN_FOLDER(open_clients_stays_until_it_is_denied),
         IN_FOLDER(only_an_old_port_without_certificates_may_be_migrated),
+        IN_FOLDER(the_options_of_1_2_keep_their_bytes),
         IN_FOLDER(alone), IN_FOLDER(one_of_the_first), IN_FOLDER(links_to_certificates_are_kept),
         IN_FOLDER(a_list_of_one_is_a_cluster_of_its_own),
         IN_FOLDER(a_joiner_asks_for_the_same_again),
