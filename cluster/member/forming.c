@@ -64,8 +64,6 @@ static void form(struct forming *forming)
     common_say(common, LOG_LEVEL_NOTICE, "all %zu members are connected: starting the cluster",
                common->membership.count);
     ticks_start(forming->ticks);
-    if (common->is_alone)
-        common_failed(common, raft_campaign(common->raft));
 }
 
 static void begin(void *part)

@@ -122,10 +122,12 @@ static void tick(struct ticks *ticks, int64_t now)
         ticks->next_ns = now + period;
 }
 
+/* A sole member tries in each turn, because the core refuses until the membership changes in its
+ * log are applied. */
 static void campaign(struct ticks *ticks, int64_t now)
 {
     struct common *common = ticks->common;
-    if (!ticks->campaign_ns || now < ticks->campaign_ns)
+    if (!common->is_alone && (!ticks->campaign_ns || now < ticks->campaign_ns))
         return;
     ticks->campaign_ns = 0;
     if (raft_leader(common->raft) == RAFT_NOBODY && !raft_is_electing(common->raft))

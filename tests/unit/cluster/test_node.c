@@ -17,12 +17,12 @@ static void one_put_goes_the_whole_way_in_one_turn(void **state)
     assert_true(call.ended);
     assert_int_equal(fixture->worker.ran, ran);
     assert_string_equal((buf_append_u8(&fixture->lines, 0), (char *)fixture->lines.data),
-                        "propose number=2 bytes=34\n"
-                        "ready entries=1 last=5\n"
-                        "append index=5 entries=1\n"
+                        "propose number=2 bytes=51\n"
+                        "ready entries=1 last=6\n"
+                        "append index=6 entries=1\n"
                         "flush messages=1\n"
-                        "commit index=5\n"
-                        "apply index=5 entries=1 revision=3\n"
+                        "commit index=6\n"
+                        "apply index=6 entries=1 revision=3\n"
                         "answer number=2 code=OK revision=3\n");
     kv_request_release(&call.request);
 }
@@ -117,6 +117,15 @@ static void kill_and_start(struct fixture *fixture, bool lose_store_tail)
     if (lose_store_tail)
         lose_what_is_not_durable(fixture);
     start(fixture);
+}
+
+/* The log has the entry that raises the level, and the clock stands still. */
+static void a_replayed_membership_change_delays_no_election(void **state)
+{
+    struct fixture *fixture = *state;
+    put_now(fixture, "/a", "1");
+    kill_and_start(fixture, true);
+    assert_int_equal(raft_role(node_raft(fixture->node)), RAFT_LEADER);
 }
 
 static void what_was_answered_is_there_after_a_kill(void **state)
@@ -227,7 +236,7 @@ static void a_log_that_lost_entries_is_refused_with_both_numbers(void **state)
     struct node_options options = {.identity = {1, MEMBER_ID, 3, "test"},
                                    .clock = &fixture->clock.door,
                                    .worker = &fixture->worker.door, .recovery = &recovery,
-                                   .seed = 1, .wake = wake};
+                                   .seed = 1, .wake = wake, .wake_context = fixture};
     options.store = open_store(fixture, false);
     assert_ok(open_wal(fixture, false, &options.wal, &real));
     wal_recovery_release(&real);
@@ -739,6 +748,7 @@ int main(void)
         MEMBER(nothing_is_visible_before_it_is_committed),
         MEMBER(a_thousand_at_once_are_one_flush_on_the_disk_thread),
         MEMBER(what_a_large_batch_leaves_is_applied_before_what_comes_later),
+        MEMBER(a_replayed_membership_change_delays_no_election),
         MEMBER(what_was_answered_is_there_after_a_kill),
         MEMBER(reads_after_a_restart_wait_for_the_replay),
         MEMBER(a_repeat_after_a_kill_gets_its_stored_answer),
