@@ -26,7 +26,7 @@ struct fixture {
     unsigned level;             /* that its program knows (proto/level.h) */
     struct node *node;
     struct trace trace;
-    bool tracing;
+    bool tracing, is_woken;
     struct buf lines;
 };
 
@@ -37,7 +37,7 @@ static inline void collect(struct trace *trace, const char *line)
         buf_append_format(&fixture->lines, "%s\n", line);
 }
 
-static inline void wake(void *context) { (void)context; }
+static inline void wake(void *context) { ((struct fixture *)context)->is_woken = true; }
 
 static inline struct store *open_store(struct fixture *fixture, bool create)
 {
@@ -64,8 +64,10 @@ static inline void settle(struct fixture *fixture)
 {
     bool more = true;
     while (more) {
+        fixture->is_woken = false;
         more = node_turn(fixture->node);
         more |= sim_worker_run_all(&fixture->worker) > 0;
+        more |= fixture->is_woken;
     }
     struct err err;
     if (node_fault(fixture->node, &err) != ERR_OK)

@@ -429,6 +429,13 @@ static bool joiner_votes(void)
 
 static bool joiner_is_current(void) { return places[joiner].arrival.is_current; }
 
+static unsigned level_of(uint64_t number) { return node_membership(node_of(number))->level; }
+
+static bool all_three_have_the_level(void)
+{
+    return level_of(1) == LEVEL_KNOWN && level_of(2) == LEVEL_KNOWN && level_of(3) == LEVEL_KNOWN;
+}
+
 static void three_that_serve(uint64_t seed)
 {
     begin(seed);
@@ -436,7 +443,7 @@ static void three_that_serve(uint64_t seed)
         format_first(i, 3);
         up(i);
     }
-    assert_true(run_until(has_leader));
+    assert_true(run_until(all_three_have_the_level));
 }
 
 static void who_joins_catches_up_and_votes(void **state)
@@ -529,13 +536,6 @@ static void joiners_that_are_refused(void **state)
 }
 
 /* ---- members of several versions ---- */
-
-static unsigned level_of(uint64_t number) { return node_membership(node_of(number))->level; }
-
-static bool all_three_have_the_level(void)
-{
-    return level_of(1) == LEVEL_KNOWN && level_of(2) == LEVEL_KNOWN && level_of(3) == LEVEL_KNOWN;
-}
 
 static void restart_with(uint64_t number, unsigned level)
 {
@@ -689,7 +689,6 @@ static void who_does_not_know_the_level_is_refused(void **state)
 {
     (void)state;
     three_that_serve(15);
-    assert_true(run_until(all_three_have_the_level));
     new_folder(4)->host.level = LEVEL_FIRST;
     for (uint64_t asked = 1; asked <= 3; asked++) {
         char at[8];

@@ -3,6 +3,8 @@
 
 #include "cluster/write/apply.h"
 
+#define NOTE_BYTES 21           /* of a revision of this member */
+
 /* ---- the tests ---- */
 
 static void one_put_goes_the_whole_way_in_one_turn(void **state)
@@ -490,7 +492,7 @@ static void a_physical_compaction_ends_when_the_rows_are_gone(void **state)
     assert_false(store_compact_pending(node_store(fixture->node)));
     kv_status_get(node_kv(fixture->node), &status);
     assert_int_equal(status.compact_revision, status.revision);
-    assert_int_equal(status.quota_used, 3);
+    assert_int_equal(status.quota_used, 3 + NOTE_BYTES);
     kv_request_release(&call.request);
 }
 
@@ -517,7 +519,7 @@ static void what_a_walk_freed_is_told_after_a_kill(void **state)
     kill_and_start(fixture, false);
     assert_false(store_compact_owes(node_store(fixture->node), &revision, &bytes));
     kv_status_get(node_kv(fixture->node), &status);
-    assert_int_equal(status.quota_used, 3);
+    assert_int_equal(status.quota_used, 3 + NOTE_BYTES);
 }
 
 static void an_expired_session_is_opened_again_and_nothing_is_done_twice(void **state)

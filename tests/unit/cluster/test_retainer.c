@@ -271,8 +271,8 @@ static void a_compaction_says_what_it_freed(void **state)
     settle(fixture);
     assert_true(call.ended);
     assert_ok(call.code);
-    /* 19 old versions, each with 2 bytes of key and 1 of value. */
-    assert_int_equal(call.request.freed_bytes, 19 * 3);
+    /* 19 old versions, each with 2 bytes of key, 1 of value, and 21 for the note of its revision. */
+    assert_int_equal(call.request.freed_bytes, 19 * (3 + 21));
     kv_request_release(&call.request);
 }
 

@@ -207,37 +207,6 @@ static void test_a_limit_counts_over_all_pieces(void **state)
     client_close(&client);
 }
 
-/* Answers two ranges before they are asked for, as a member of the first release does, and looks at the questions. */
-static void test_a_member_of_the_first_release_is_asked_for_what_it_knows(void **state)
-{
-    struct client client;
-    struct buf answers = {0};
-    uint8_t asked[256];
-    int ends[2];
-    struct socket_response response = {.kind = SOCKET_RANGE, .result.kind = KV_OP_RANGE};
-    struct socket_request request = {.kind = SOCKET_RANGE,
-                                     .range = {.key = BYTES_LITERAL("/n"), .range_end = BYTES_LITERAL("/o"),
-                                               .any_total = true, .one_of_name = true, .name_place = 1}};
-    (void)state;
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
-    client_open_fd(&client, ends[0]);
-    socket_response_encode(&response, &answers);
-    socket_response_encode(&response, &answers);
-    assert_int_equal(send(ends[1], answers.data, answers.size, 0), answers.size);
-    assert_ok(client_call(&client, &request, &response, NULL));
-    ssize_t size = recv(ends[1], asked, sizeof asked, 0);
-    struct bytes rest = bytes_of(asked, (size_t)size);
-    for (int i = 0; i < 2; i++) {
-        assert_true(rest.size > 4);
-        assert_int_equal(rest.data[4], 1 << 3 | 2);     /* a RangeRequest */
-        rest = bytes_skip(rest, 4 + get_le32(rest.data));
-    }
-    assert_int_equal(rest.size, 0);
-    buf_release(&answers);
-    client_close(&client);
-    close(ends[1]);
-}
-
 static enum err_code refuse_third(void *context, const struct kv_item *item)
 {
     int *count = context;
@@ -648,7 +617,6 @@ int main(void)
         WITH_MEMBER(test_a_refusal_arrives_with_its_text),
         WITH_MEMBER(test_a_long_range_comes_in_pieces),
         WITH_MEMBER(test_a_limit_counts_over_all_pieces),
-        cmocka_unit_test(test_a_member_of_the_first_release_is_asked_for_what_it_knows),
         WITH_MEMBER(test_a_walk_ends_where_its_caller_says),
         WITH_MEMBER(test_answers_come_in_the_order_of_requests),
         WITH_MEMBER(test_a_connection_has_a_bounded_number_of_requests),

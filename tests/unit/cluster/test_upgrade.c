@@ -77,23 +77,18 @@ static void the_level_rises_only_up_to_its_pin(void **state)
     static const struct {
         const char *value;
         unsigned level;
-    } steps[] = {{"0", 0},
-                 {"4\n", 4},
-                 {"five", 4},
-                 {"", 4},
-                 {"2", 4},
-                 {"5", 5},
-                 {"4294967296", LEVEL_KNOWN}};
+    } steps[] = {{"0", 0}, {"4\n", 4}, {"five", 4}, {"", 4},
+                 {"2", 4}, {"5", 5},   {"8", 8},    {"4294967296", LEVEL_KNOWN}};
     struct fixture *fixture = *state;
     for (size_t i = 0; i < ARRAY_COUNT(steps); i++) {
+        /* Below LEVEL_SERVED, only the program of that level can write. */
+        kill_and_start(fixture, level_of(fixture));
         pin_level(fixture, steps[i].value);
         kill_and_start(fixture, LEVEL_KNOWN);
         assert_int_equal(level_of(fixture), steps[i].level);
     }
 }
 
-/* A new level is durable in the store before any entry uses it. So even after a crash, an older
- * program cannot open the store. */
 static void a_program_that_is_too_old_is_refused(void **state)
 {
     struct fixture *fixture = *state;
@@ -102,9 +97,7 @@ static void a_program_that_is_too_old_is_refused(void **state)
     struct store *store = NULL;
     struct store_options options = {.cluster_id = 1, .member_id = MEMBER_ID, .generation = 3};
     kill_and_start(fixture, LEVEL_KNOWN);
-    node_abandon(fixture->node);
-    fixture->node = NULL;
-    lose_what_is_not_durable(fixture);
+    stop_clean(fixture);
     assert_ok(home_open(home_memory_door(fixture->home), false, &options.backend, &err));
     assert_err(store_open(&store, &options, &err), OUTDATED);
     snprintf(expected, sizeof(expected),

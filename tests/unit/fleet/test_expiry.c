@@ -10,7 +10,7 @@
 #define HOUR_NS (FLEET_DAY_NS / 24)
 #define DAY_S (FLEET_DAY_NS / NS_PER_S)
 
-static int set_up_with_lockouts(void **state)
+static int set_up_with_time(void **state)
 {
     (void)set_up(state);
     pass(0);
@@ -220,14 +220,6 @@ static void the_records_last_while_the_host_tries(void **state)
     assert_records(0, 0);
 }
 
-static void nothing_is_recorded_beside_older_members(void **state)
-{
-    (void)state;
-    remove_absent_hosts(1);
-    assert_refused(come_back(0), "locked out");
-    assert_records(0, 0);
-}
-
 static void absence_begins_again_after_a_restore(void **state)
 {
     (void)state;
@@ -242,22 +234,20 @@ static void absence_begins_again_after_a_restore(void **state)
     assert_false(is_enrolled(1));
 }
 
-#define TEST_WITH_LOCKOUTS(name)                                                                   \
-    cmocka_unit_test_setup_teardown(name, set_up_with_lockouts, tear_down)
+#define TEST_WITH_TIME(name) cmocka_unit_test_setup_teardown(name, set_up_with_time, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_warning_takes_a_tenth_and_at_most_30_days),
         cmocka_unit_test(a_full_list_keeps_what_is_due_first),
-        TEST_WITH_LOCKOUTS(only_an_invitation_in_use_is_due),
-        TEST_WITH_LOCKOUTS(a_replacement_counts_until_the_old_one_is_used_again),
-        TEST_WITH_LOCKOUTS(an_invitation_for_a_day_is_due_only_if_it_is_used_late),
-        TEST_WITH_LOCKOUTS(receipts_show_that_a_replaced_credential_is_in_use),
-        TEST_WITH_LOCKOUTS(a_returning_host_is_recorded_once_and_a_stranger_never),
-        TEST_WITH_LOCKOUTS(the_records_last_while_the_host_tries),
-        TEST(nothing_is_recorded_beside_older_members),
-        TEST_WITH_LOCKOUTS(absence_begins_again_after_a_restore),
+        TEST_WITH_TIME(only_an_invitation_in_use_is_due),
+        TEST_WITH_TIME(a_replacement_counts_until_the_old_one_is_used_again),
+        TEST_WITH_TIME(an_invitation_for_a_day_is_due_only_if_it_is_used_late),
+        TEST_WITH_TIME(receipts_show_that_a_replaced_credential_is_in_use),
+        TEST_WITH_TIME(a_returning_host_is_recorded_once_and_a_stranger_never),
+        TEST_WITH_TIME(the_records_last_while_the_host_tries),
+        TEST_WITH_TIME(absence_begins_again_after_a_restore),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

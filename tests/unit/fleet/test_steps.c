@@ -97,6 +97,12 @@ static unsigned decide(struct fleet *fleet)
     return bits;
 }
 
+static void disconnect(struct fleet *fleet, size_t host)
+{
+    fleet->hosts[host].presence.is_connected = false;
+    fleet->hosts[host].presence.seen_ms = fleet->now_ms;
+}
+
 /* The first count hosts report a success with TARGET. */
 static void succeed(struct fleet *fleet, size_t count)
 {
@@ -227,6 +233,11 @@ static void a_host_with_a_failed_state_is_first(void **state)
 {
     struct fleet *fleet = *state;
     report(fleet, 7, TARGET - 1, HOOK_FAILED);
+    /* The others wait for its test. */
+    for (size_t i = 0; i < HOSTS; i++)
+        fleet->entries[i].report.tested = i == 7 ? 0 : fleet->test;
+    assert_int_equal(decide(fleet), 0);
+    report(fleet, 7, TARGET - 1, HOOK_SUCCEEDED);
     assert_int_equal(advance(fleet), 1U << 7);
 }
 
@@ -294,11 +305,10 @@ static void an_admitted_host_that_vanishes_has_failed(void **state)
 static void hosts_are_awaited_while_others_return(void **state)
 {
     struct fleet *fleet = *state;
-    set_steps(fleet, "100%");
+    set_steps(fleet, "95%,100%"); /* the last step would tolerate one silent host */
     advance(fleet);
     for (size_t i = 0; i < HOSTS; i++)
-        fleet->hosts[i].presence =
-            (struct presence){.entry = &fleet->entries[i], .seen_ms = START_MS};
+        disconnect(fleet, i);
     advance(fleet);
     for (size_t i = 1; i < HOSTS; i++) {
         fleet->now_ms += STANDING_RECONNECT_MS;
@@ -307,8 +317,7 @@ static void hosts_are_awaited_while_others_return(void **state)
         assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
     }
     /* A host that leaves and returns a second time does not prolong the wait for h0. */
-    fleet->hosts[1].presence.is_connected = false;
-    fleet->hosts[1].presence.seen_ms = fleet->now_ms;
+    disconnect(fleet, 1);
     advance(fleet);
     fleet->now_ms += STANDING_RECONNECT_MS;
     fleet->hosts[1].presence.is_connected = true;
@@ -330,7 +339,7 @@ static void a_bad_change_reaches_few_of_the_failing_hosts(void **state)
     assert_int_equal(advance(fleet), 3);
     report(fleet, 1, TARGET, HOOK_FAILED);
     assert_int_equal(advance(fleet), 3);
-    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    assert_int_equal(fleet->decision.verdict, STEPS_INCONCLUSIVE);
 }
 
 static void each_retry_selects_another_failing_host(void **state)
@@ -368,12 +377,6 @@ static unsigned show_target(struct fleet *fleet, size_t host, enum hook_outcome 
 {
     report(fleet, host, fleet->record.target, outcome);
     return decide(fleet);
-}
-
-static void disconnect(struct fleet *fleet, size_t host)
-{
-    fleet->hosts[host].presence.is_connected = false;
-    fleet->hosts[host].presence.seen_ms = fleet->now_ms;
 }
 
 static void stop(struct fleet *fleet, size_t host)

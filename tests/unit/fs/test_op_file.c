@@ -216,7 +216,7 @@ static void test_exclusive_create_is_committed_first(void **state)
     assert_int_equal(sim_create(mount, "lock", O_WRONLY | O_CREAT | O_EXCL, 0644, P2, &other),
                      -EEXIST);
     assert_int_equal(sim_close(mount, &file), 0);
-    assert_int_equal(writes(mount), 2);                 /* each O_EXCL tried; the close had nothing */
+    assert_int_equal(writes(mount), 3);                 /* each O_EXCL tried; the close removed the mark */
 
     /* A name that is pending here is committed first, so that the second one fails. */
     assert_int_equal(sim_create(mount, "p", O_WRONLY | O_CREAT, 0644, P1, &file), 0);
@@ -316,7 +316,7 @@ static void test_truncate_without_a_handle(void **state)
     assert_true(kv_direct_value(&mount->direct, "/f", &value));
     assert_bytes_equal(buf_bytes(&value), bytes_of("con\0\0", 5));
     buf_release(&value);
-    assert_int_equal(sim_truncate(mount, node, NULL, 2 * MIB, P2), -EFBIG);
+    assert_int_equal(sim_truncate(mount, node, NULL, FILE_SIZE_MAX_DEFAULT + 1, P2), -EFBIG);
     assert_int_equal(sim_truncate(mount, node, NULL, 0, P2), 0);
     assert_value(mount, "/f", "");
 
@@ -335,6 +335,7 @@ static void test_too_big(void **state)
 {
     struct sim_mount *mount = *state;
     struct sim_file file;
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "max_file_size", "1048576");
     assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_CREAT, P1, &file), 0);
     assert_int_equal(sim_write(mount, &file, MIB - 2, "ab"), 0);
     assert_int_equal(sim_write(mount, &file, MIB - 1, "ab"), -EFBIG);

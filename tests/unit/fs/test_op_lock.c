@@ -5,6 +5,7 @@
 #include <sys/file.h>
 
 #include "fs/lock/op_lock.h"
+#include "fs/request/filesystem.h"
 #include "tests/sim/door/sim_mount.h"
 
 static int setup(void **state)
@@ -218,6 +219,7 @@ static void test_flock(void **state)
 }
 
 /* No longer alone: no new locks, and those that wait are told. Unlocking works. */
+/* Locks go on working when a second member comes. */
 static void test_not_alone(void **state)
 {
     struct sim_mount *mount = *state;
@@ -225,12 +227,15 @@ static void test_not_alone(void **state)
     assert_int_equal(take_flock(mount, &a, LOCK_EX, 1), 0);
     struct sim_call *waiting = send_flock(mount, &b, LOCK_EX, 2);
     mount->direct.status.alone = false;
-    assert_int_equal(set_lock(mount, &a, F_WRLCK, 0, 0, 1), -ENOLCK);
+    assert_int_equal(set_lock(mount, &a, F_WRLCK, 0, 0, 1), 0);
     assert_int_equal(take_flock(mount, &a, LOCK_UN, 1), 0);
-    assert_int_equal(sim_mount_wait(mount, waiting), -ENOLCK);
-    assert_int_equal(locks_count(mount->fs), 0);
+    assert_int_equal(sim_mount_wait(mount, waiting), 0);
+    assert_int_equal(locks_count(mount->fs), 2);
     sim_release(mount, &a);
     sim_release(mount, &b);
+    assert_int_equal(locks_count(mount->fs), 0);
+    fs_stop(mount->fs);
+    sim_mount_expire_timers(mount);                     /* revokes the lease */
 }
 
 #define WITH_MOUNT(test) cmocka_unit_test_setup_teardown(test, setup, teardown)

@@ -522,7 +522,7 @@ static void test_fallocate_and_lseek(void **state)
     assert_int_equal(ask_range(mount, KERNEL_FALLOCATE, &file,
                                FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE, 8, 50), 0);
     assert_int_equal(ask_range(mount, KERNEL_FALLOCATE, &file, 0, 0, 12), 0);
-    assert_int_equal(ask_range(mount, KERNEL_FALLOCATE, &file, 0, 0, 2 * MIB), -EFBIG);
+    assert_int_equal(ask_range(mount, KERNEL_FALLOCATE, &file, 0, 0, FILE_SIZE_MAX_DEFAULT + 1), -EFBIG);
     assert_int_equal(ask_range(mount, KERNEL_FALLOCATE, &file, 0, 0, 0), -EINVAL);
     assert_int_equal(ask_range(mount, KERNEL_LSEEK, &file, SEEK_DATA, 3, 0), 0);
     assert_int_equal(mount->offset, 3);

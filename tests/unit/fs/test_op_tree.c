@@ -201,7 +201,8 @@ static void test_links_and_nodes(void **state)
     assert_int_equal(missing(mount, NODE_ROOT, "p"), ENOENT);
     assert_int_equal(ask(mount, (struct kernel_request){.kind = KERNEL_LINK, .node = link,
                                                         .new_parent = NODE_ROOT,
-                                                        .new_name = NAME("m")}), -EPERM);
+                                                        .new_name = NAME("m")}), 0);
+    assert_int_equal(found(mount, NODE_ROOT, "m"), link);
 }
 
 static void test_names_that_cannot_be_made(void **state)
@@ -389,7 +390,7 @@ static void test_xattrs(void **state)
     assert_int_equal(set_xattr(mount, node, "user.a", "1", XATTR_CREATE), 0);
     assert_int_equal(set_xattr(mount, node, "user.a", "1", XATTR_CREATE), -EEXIST);
     assert_int_equal(set_xattr(mount, node, "user.c", "1", XATTR_REPLACE), -ENODATA);
-    assert_int_equal(set_xattr(mount, node, "security.selinux", "1", 0), -EOPNOTSUPP);
+    assert_int_equal(set_xattr(mount, node, "system.other", "1", 0), -EOPNOTSUPP);
     struct kernel_request get = {.kind = KERNEL_GETXATTR, .node = node, .name = NAME("user.b"),
                                  .size = 100};
     assert_int_equal(ask(mount, get), 0);

@@ -5,6 +5,9 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
+/* What a mount reserves to extend "/port": its record, of at most 48 bytes, is written too. */
+#define RECORD_BYTES (sizeof(KV_META_PREFIX "/port") + 48)
+
 /* echo 9090 > NAME. Returns true if it was saved; a refusal comes from open or write, never from
  * close. */
 static bool echo(struct sim_mount *mount, const char *name)
@@ -47,7 +50,7 @@ static void test_no_room_for_a_larger_size(void **state)
     struct sim_mount *mount = *state;
     struct sim_file file;
     kv_direct_other_put(&mount->direct, "/port", "8080\n");
-    fill_quota(&mount->direct, 100);
+    fill_quota(&mount->direct, RECORD_BYTES + 100);
     assert_int_equal(sim_open_path(mount, "port", O_RDWR, P1, &file), 0);
     /* The 5 bytes of the key "/port" count too, so 95 of the 100 remain for the content. */
     assert_int_equal(sim_truncate(mount, file.node, &file, 96, P1), -ENOSPC);
@@ -65,7 +68,7 @@ static void test_not_all_history_is_room(void **state)
     struct sim_file file;
     kv_direct_other_put(&mount->direct, "/port", "an old version of more than forty bytes\n");
     kv_direct_other_put(&mount->direct, "/port", "8080\n");
-    fill_quota(&mount->direct, 100);
+    fill_quota(&mount->direct, RECORD_BYTES + 100);
     assert_int_equal(sim_open_path(mount, "port", O_RDWR, P1, &file), 0);
     assert_int_equal(sim_truncate(mount, file.node, &file, 96, P1), -ENOSPC);
     assert_int_equal(sim_close(mount, &file), 0);

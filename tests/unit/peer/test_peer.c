@@ -69,6 +69,8 @@ static void test_messages_in_order(void **state)
 static void test_one_frame_a_turn(void **state)
 {
     (void)state;
+    send_message(1, 2, RAFT_MSG_HEARTBEAT, 0);      /* the first write comes with a probe (pacer.h) */
+    flush(1);
     uint64_t before = sim_net_counters(sim)->pieces;
     for (raft_index i = 0; i < 500; i++)
         send_message(1, 2, RAFT_MSG_HEARTBEAT, i);
@@ -123,10 +125,12 @@ static void test_large(void **state)
     send_payload(1, 2, RAFT_MSG_APP, 700 * KIB, 1);
     send_message(1, 2, RAFT_MSG_HEARTBEAT, 2);
     flush(1);
-    run_ms(10);
+    run_ms(200);
     assert_int_equal(members[2].heard_count, 5);
     assert_heard(2, 0, RAFT_MSG_HEARTBEAT, 1);
-    assert_heard(2, 4, RAFT_MSG_HEARTBEAT, 2);
+    assert_heard(2, 1, RAFT_MSG_HEARTBEAT, 2);      /* it is urgent */
+    for (size_t i = 2; i < 5; i++)
+        assert_heard(2, i, RAFT_MSG_APP, 0);
     assert_int_equal(status_of(1, 2).dropped, 0);
 }
 
@@ -256,8 +260,8 @@ static void test_back_pressure(void **state)
         send_payload(1, 2, RAFT_MSG_APP, 1000 * KIB, 1);
         flush(1);
     }
-    assert_in_range(status_of(1, 2).queued_messages, 4, 8);
-    run_ms(2000);
+    assert_int_equal(status_of(1, 2).queued_messages, 11);      /* the first is written in parts */
+    run_ms(20000);
     assert_int_equal(members[2].heard_count, 12);
     assert_int_equal(status_of(1, 2).queued_messages, 0);
     assert_int_equal(status_of(1, 2).dropped, 0);

@@ -431,7 +431,7 @@ static void test_wrong_answer(void **state)
     (void)state;
     const struct net_acceptor acceptor = {stranger_accepted, NULL};
     const struct frame_hello good = {
-        .version = FRAME_VERSION, .cluster_id = CLUSTER, .from = 2, .to = 1};
+        .version = FRAME_VERSION, .cluster_id = CLUSTER, .from = 2, .to = 1, .level = LEVEL_KNOWN};
     assert_ok(net_listen(sim_net_host(sim, stranger_host), "two", &acceptor, &stranger.listener, NULL));
     answer_refusal = answer_nothing = false;
     answer = good;

@@ -256,6 +256,7 @@ static void run(struct sim_mount *mount, uint64_t seed)
             sim_release(mount, &random.files[i]);
     sim_mount_settle(mount);
     sim_mount_expire_timers(mount);
+    sim_mount_expire_timers(mount); /* those that the first ones have set */
     const struct shares *shares = shares_of(mount);
     if (shares->all.count != 1 || shares->disk != 0)
         fail_msg("seed %llu: %zu shares, %llu bytes on the disk", (unsigned long long)seed,
@@ -306,6 +307,7 @@ static void test_limit_on_the_disk(void **state)
     }
     /* A file of the largest size can wait here until it is known to fit. */
     kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "max_file_size", "3221225472"); /* 3 GiB */
+    mount->fs->status_ms = 0;
     if (spill && spill_room(spill, STAGED_DISK_KEPT) > 2 * STAGED_BYTES_MAX)
         assert_true(share_take_disk(one, fs_file_size_max(mount->fs) - one->disk));
     share_give(one, 0, one->disk);
