@@ -6,7 +6,7 @@
  *                               the version of KV_NOTE_KEY in the same revision: the note
  *
  * A request cannot set or omit the member's name. Only revisions that change users' keys, their
- * attributes, settings or pins get a note, from LEVEL_MOUNTS on. Requests of anonymous etcd clients
+ * attributes, settings or pins get a note. Requests of anonymous etcd clients
  * get none. The encoding is described in mvcc/FORMAT.
  *
  * Any thread.

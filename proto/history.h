@@ -169,13 +169,13 @@ enum history_query_kind {
     /* Returns the net effect of revisions on the scope, in the order of keys: each key that they
      * changed is compared between before the first and after the last of those that changed it.
      * The work is bounded: unless result.next is 0, that revision and the later ones are left out.
-     * It is the same for each page. Members of release 0.3 fail with INVALID. */
+     * It is the same for each page. */
     HISTORY_EFFECT,
     /* As HISTORY_PLAN, for the HISTORY_UNDO of the scope, undone and edits. An overlap is not an
      * error, but a difference with an obstacle. */
     HISTORY_UNDO_PLAN,
     /* Fails as HISTORY_PIN of the scope and revision would because of its source or its size. The
-     * result is empty. Members of release 0.5 fail with INVALID. */
+     * result is empty. */
     HISTORY_PIN_PLAN,
     /* As HISTORY_EFFECT, for each of several runs of revisions. A run ends where the next revision
      * is not higher. The differences come in the order of the runs, and there are no pages. The
@@ -226,7 +226,7 @@ struct history_point {
      * earlier release or an anonymous etcd client made the change, or a lease expired. */
     struct bytes note;
     /* LOG: those of tested_traits that the revision certainly lacks, which may save the reader a
-     * HISTORY_DIFF. It is 0 for a large revision, and from members up to release 0.5. */
+     * HISTORY_DIFF. It is 0 for a large revision. */
     unsigned absent_traits;
 };
 
@@ -248,7 +248,7 @@ struct history_state {
      * defaults of a mount apply. */
     struct meta meta;
     uint64_t size;
-    bool has_lease; /* a member of release 0.3 does not report it */
+    bool has_lease;
 };
 
 enum history_aspect {

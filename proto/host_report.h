@@ -74,7 +74,7 @@ struct host_report {
     bool has_probe;       /* it has --probe */
     uint64_t retried;     /* the revision of the last "host retry" that has reached the host */
     kv_rev oldest_stored; /* its data folder has nothing that ended before this revision; or 0 */
-    bool takes_tests;     /* it runs tests, and sets has_stopped; false up to release 0.4 */
+    bool takes_tests;     /* always set, for leaders up to release 1.2 */
     uint64_t tested;      /* the last test that it has completed since its start, or 0 */
     bool has_stopped;     /* its daemon has stopped cleanly, and this is its last report */
     kv_rev returned_to;   /* revision is a return (feed.h) to the files of this one; or 0 */

@@ -424,6 +424,16 @@ static bool are_of_locks(const struct kv_op *ops, size_t count)
     return true;
 }
 
+bool kv_txn_writes(const struct kv_txn *txn)
+{
+    for (size_t i = 0; i < txn->success_count + txn->failure_count; i++) {
+        const struct kv_op *op = i < txn->success_count ? &txn->success[i] : &txn->failure[i - txn->success_count];
+        if (op->kind == KV_OP_TXN ? kv_txn_writes(&op->txn) : op->kind != KV_OP_RANGE)
+            return true;
+    }
+    return false;
+}
+
 bool kv_txn_is_of_locks(const struct kv_txn *txn)
 {
     return txn->success_count && !txn->failure_count && are_of_locks(txn->success, txn->success_count);

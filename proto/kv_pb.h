@@ -82,14 +82,13 @@ void entry_time_set(struct blob *payload, kv_time time);
 /* The local socket: SocketRequest and SocketResponse. */
 enum socket_kind { SOCKET_RANGE = 1, SOCKET_TXN, SOCKET_COMPACT, SOCKET_STATUS, SOCKET_STOP,
                    SOCKET_MEMBER,
-                   /* Versions 0.1 and 0.2 reject these as INVALID, and close the connection. */
                    SOCKET_HISTORY_QUERY = 8, SOCKET_HISTORY_CHANGE,
                    /* Grants lease.id for unpublished pieces (pieces.h), or revokes it if lease.ttl_s is 0. */
                    SOCKET_LEASE,
                    SOCKET_MOUNT = 16 };
 
 enum socket_mount_action { SOCKET_MOUNT_ADOPT = 1, SOCKET_MOUNT_RETRY, SOCKET_MOUNT_UPGRADE,
-                           SOCKET_MOUNT_REMOUNT /* version 0.3 rejects it as INVALID */ };
+                           SOCKET_MOUNT_REMOUNT };
 
 /* UPGRADE does not wait. Repeat it with the same token, also on a new connection, until it fails or
  * its text is this: */
@@ -159,7 +158,7 @@ struct socket_response {
     struct err err;                     /* when code is not OK */
     uint64_t cluster_id, member_id, raft_term;
     kv_rev revision;
-    bool can_scan;                      /* the member knows any_total and one_of_name */
+    bool can_scan;                      /* always set: commands up to release 1.2 send any_total and one_of_name only then */
     struct kv_op_result result;         /* RANGE and TXN; HISTORY_CHANGE as in kv.h */
     struct history_result history;      /* HISTORY_QUERY */
     struct bytes status;                /* STATUS: one screen of text; MEMBER: the list, or an id;

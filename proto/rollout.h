@@ -1,4 +1,4 @@
-/* What a cluster stores about rollouts, from LEVEL_ROLLOUTS on. A folder with a policy has its
+/* What a cluster stores about rollouts. A folder with a policy has its
  * changes reach client mounts in steps. FOLDER is the beginning of its keys, like a host's prefix.
  *
  *     folders          the folders whose changes apply notes: those with a policy
@@ -6,7 +6,7 @@
  *     changed/FOLDER   apply puts it in each revision that changes the folder, and the leader
  *                      deletes it when a rollout takes those changes. So its create revision is the
  *                      first change that waits, and its mod revision the last
- *     edits/FOLDER     level 6: apply records the last edits and their job (rollout_edits.h)
+ *     edits/FOLDER     apply records the last edits and their job (rollout_edits.h)
  *     admitted/FOLDER  the hosts that may have the target, while a rollout runs
  *     guard/FOLDER     a "publish --rollback" without a policy (cluster/fleet/rollout/guard.h)
  *
@@ -24,8 +24,7 @@
  *
  * An attempt is one run of the steps for one target, the revision that it takes to the hosts. A
  * host is admitted when it may have the target. The bake is the time for which a step must work
- * before the next begins. "Level 6" marks what needs LEVEL_SAFEGUARDS, and "level 8"
- * LEVEL_RESTARTS (level.h).
+ * before the next begins.
  *
  * Encoding: proto/schema/rollout.proto. Decoders return false for malformed input.
  *
@@ -99,7 +98,7 @@ struct rollout_policy {
     int64_t bake_ms;       /* after each step, also the last one */
     uint32_t max_failures; /* hosts that may fail */
     bool is_once;          /* it ends once all is confirmed, or after a minute without a change */
-    /* Level 6, instead of max_failures: this share of the admitted hosts, rounded down. Below 100.
+    /* Instead of max_failures: this share of the admitted hosts, rounded down. Below 100.
      */
     uint32_t max_failures_percent;
 };
@@ -123,8 +122,8 @@ enum rollout_request {
     ROLLOUT_REQUEST_PROMOTE, /* confirms the folder as it is, with the changes that wait */
     ROLLOUT_REQUEST_ABORT,   /* fails the rollout that runs, or else the changes that wait */
     ROLLOUT_REQUEST_UNSET,   /* PROMOTE, and the record becomes ENDED */
-    ROLLOUT_REQUEST_RETRY, /* level 6: forgets losses and delays, and tries failed changes again */
-    /* Level 8: ends the attempt that runs if edits wait behind it, and otherwise does nothing. */
+    ROLLOUT_REQUEST_RETRY,   /* forgets losses and delays, and tries failed changes again */
+    /* Ends the attempt that runs if edits wait behind it, and otherwise does nothing. */
     ROLLOUT_REQUEST_RESTART,
 };
 
@@ -132,9 +131,8 @@ enum rollout_request {
 enum rollout_wait {
     ROLLOUT_WAIT_RESULTS, /* of admitted hosts */
     ROLLOUT_WAIT_BAKE,
-    ROLLOUT_WAIT_HOSTS, /* no connected host can give it the one success that it needs */
-    ROLLOUT_WAIT_SPACE, /* only UNDOING: an alarm refuses the undo */
-    /* level 6 */
+    ROLLOUT_WAIT_HOSTS,  /* no connected host can give it the one success that it needs */
+    ROLLOUT_WAIT_SPACE,  /* only UNDOING: an alarm refuses the undo */
     ROLLOUT_WAIT_TESTS,  /* hosts test the confirmed state before they are admitted */
     ROLLOUT_WAIT_OUTAGE, /* hosts may be returning after an outage of members */
     ROLLOUT_WAIT_LOST,   /* a lost host must succeed first, and none is connected */
@@ -154,8 +152,8 @@ struct rollout_progress {
     /* Hosts that do not count: absent before they were admitted, failing on the confirmed state,
      * unable to update their copy, or under two policies. */
     uint32_t excused;
-    uint32_t unaffected; /* level 6: they have the target, but their output is unchanged */
-    /* Level 6: admitted hosts that have fallen silent in the last step. They are among late_hosts.
+    uint32_t unaffected; /* they have the target, but their output is unchanged */
+    /* Admitted hosts that have fallen silent in the last step. They are among late_hosts.
      * WAIT_BAKE then lasts up to ROLLOUT_SILENCE_MS longer than the policy says. */
     uint32_t silent;
     /* Untrusted text that names a few hosts of each kind, with reasons, or is "". */
@@ -174,7 +172,7 @@ enum rollout_outcome {
     /* It has failed or was aborted, but the folder had changed again, or could not be restored. Its
      * changes are still unconfirmed, and the next rollout includes them. */
     ROLLOUT_FAILED,
-    /* Level 6: the command at undo has taken a change back. The next attempt has the rest. */
+    /* The command at undo has taken a change back. The next attempt has the rest. */
     ROLLOUT_WITHDRAWN,
 };
 
@@ -189,7 +187,7 @@ struct rollout_result {
     uint32_t unaffected; /* as in rollout_progress */
     uint32_t departed;   /* as in rollout_record; admitted does not include them */
     uint32_t silent;     /* CONFIRMED: as in rollout_progress; cause names them */
-    /* Level 6, FAILED: no healthy host has failed with the change, so it was not undone, and an
+    /* FAILED: no healthy host has failed with the change, so it was not undone, and an
      * operator may want to promote it. */
     bool is_inconclusive;
     bool repeats_harm; /* but an earlier attempt with these files had failed on healthy hosts */
@@ -273,7 +271,6 @@ struct rollout_record {
     struct rollout_result results[ROLLOUT_RESULTS_MAX]; /* newest first */
     size_t result_count;
     uint64_t confirmed_total, failed_total; /* of results */
-    /* level 6 */
     kv_rev returned;      /* reserved by the last attempt that hosts must return from; or 0 */
     uint32_t withdrawals; /* partial ones by plain saves, since the last confirmation */
     kv_rev reverted;      /* after base: the edits up to it have left no difference; 0: none */
@@ -291,7 +288,7 @@ struct rollout_record {
     struct rollout_result untested;
     struct rollout_repeats repeats;
     struct rollout_losses losses;
-    /* Level 8: the target of the last attempt that ROLLOUT_REQUEST_RESTART has ended, or 0. It
+    /* The target of the last attempt that ROLLOUT_REQUEST_RESTART has ended, or 0. It
      * tells the command whether its request had an effect. */
     kv_rev restarted;
 };
@@ -373,7 +370,7 @@ enum rollout_admission {
 struct rollout_admitted {
     kv_rev target;
     struct bytes hosts; /* each: the number, big-endian, and enum rollout_admission */
-    /* Level 6: the test that hosts are asked for (host_report.h). It rises when an attempt begins,
+    /* The test that hosts are asked for (host_report.h). It rises when an attempt begins,
      * with no hosts yet, and after each bake. */
     uint64_t test;
 };

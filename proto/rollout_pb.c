@@ -302,7 +302,7 @@ static bool get_loss(struct bytes from, struct rollout_loss *ret)
            get_change(message_bytes(message.change), &ret->change);
 }
 
-/* Reads the fields of LEVEL_SAFEGUARDS and later levels. */
+/* Reads the fields that came after release 0.4. */
 static bool get_safeguards(const Rollout__Record *message, struct rollout_record *ret)
 {
     if (message->wants_retry)

@@ -84,7 +84,7 @@ struct survey {
 
 /* Free *ret in any case. Errors:
  *   COMPACTED, FUTURE  the revision
- *   NOT_CAPABLE        the server is remote, or a member of version 0.1 or 0.2
+ *   NOT_CAPABLE        the server is remote
  *   DENIED, and those of client_call */
 enum err_code survey_open(struct survey **ret, struct client *client,
                           const struct survey_options *options, struct err *err) MUST_USE;

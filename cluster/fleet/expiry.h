@@ -30,7 +30,6 @@ struct expiry {
     struct fleet_txn txn;
     struct buf next; /* the key at which the sweep continues; empty: it is at its end */
     kv_time now, cluster_time, previous_time;
-    unsigned level;
     bool is_stopping;
 };
 

@@ -4,7 +4,7 @@
  *     member  group and directory, then { feed | directory | waiting | retry }, and empty messages
  *
  * TLS has proved the host's key. A connection carries one call. A member sends something every
- * second, so silence means that it has failed. Since release 0.4, so does a host, less often: the
+ * second, so silence means that it has failed. So does a host, less often: the
  * kernel of one that hangs keeps its connection open. The member ends the call with one of:
  *
  *     OK                   after a hello that withdraws: the host is not enrolled
@@ -45,13 +45,12 @@ struct host_hello {
     char name[FLEET_NAME_SIZE];
     char mountpoint[FLEET_MOUNTPOINT_SIZE];
     bool was_displaced; /* its last stream has ended with ABORTED */
-    /* Its first mount has failed, so its enrolment is to be undone. secret is zeros, because a
-     * member of release 0.3 takes this for an ordinary hello. */
+    /* Its first mount has failed, so its enrolment is to be undone. secret is zeros. */
     bool withdraws;
-    bool sends_keepalives; /* it sends a request at least every HOST_REQUEST_KEEPALIVE_MS */
-    bool accepts_quiet;    /* since release 0.5 */
-    bool shows_copy;       /* it shows a copy although position has none, as after adding --check */
-    uint64_t rank_max;     /* the highest rank that it accepts (cluster_choice.h); 0: any */
+    /* Always set. Members up to release 1.2 read both, and later ones require the second. */
+    bool sends_keepalives, accepts_quiet;
+    bool shows_copy;   /* it shows a copy although position has none, as after adding --check */
+    uint64_t rank_max; /* the highest rank that it accepts (cluster_choice.h); 0: any */
     struct fleet_role role;
 };
 

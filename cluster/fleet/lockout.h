@@ -8,8 +8,7 @@
  *   - Neither record grants anything, and no wait or rollout expects their hosts.
  *   - Only a peer that proves the key ID causes a write, at most once a day. Nothing of its hello
  *     is stored, so a stranger can neither add a record nor choose its text.
- *   - An enrolled host has neither record. They are therefore written only from LEVEL_LOCKOUTS on,
- *     when every member deletes them at an enrolment.
+ *   - An enrolled host has neither record. An enrolment deletes them.
  *
  * Pure.
  */

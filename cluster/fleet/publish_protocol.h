@@ -12,8 +12,7 @@
  *     FAILED_PRECONDITION  its cluster was replaced (cluster_choice.h)
  *     any other status     repeat the request with another member
  *
- * A survey is a call that ends after its first response, a publish_survey. Releases up to 0.4 take
- * it for an ordinary hello, so they report zeros.
+ * A survey is a call that ends after its first response, a publish_survey.
  *
  * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
  * it. Pure.

@@ -1,4 +1,4 @@
-/* What a cluster stores about its client mounts: keys below KV_FLEET_PREFIX, from LEVEL_MOUNTS on.
+/* What a cluster stores about its client mounts: keys below KV_FLEET_PREFIX.
  *
  *     adoption         the last "host adopt"
  *     expired/ID, refused/ID       see lockout.h
@@ -90,8 +90,8 @@ struct fleet_host {
     uint64_t rights; /* beyond reading its prefix; none is defined */
     kv_time enrolled;
     kv_time seen;         /* it was connected then; renewed once a day */
-    bool is_ephemeral;    /* level 6: as its invitation */
-    bool is_one_shot;     /* level 6: as in the report with which it last connected */
+    bool is_ephemeral;    /* as its invitation */
+    bool is_one_shot;     /* as in the report with which it last connected */
     enum fleet_stop stop; /* how its last run has ended; stored by departures.h */
     struct fleet_role role;
 };
@@ -118,7 +118,7 @@ struct fleet_invitation {
     int64_t used;     /* not encoded; includes the refunds */
     int64_t refunded; /* not encoded; host_admin_walk_invitations moves the refunds here */
     kv_time expires;
-    bool is_ephemeral; /* level 6: its hosts are removed after a short absence */
+    bool is_ephemeral; /* its hosts are removed after a short absence */
 };
 
 /* Returns the id of the invitation with this hash. It is printed as 16 hexadecimal digits. */

@@ -16,8 +16,8 @@ static bool needs_request(const struct lease_mark *mark)
     const struct membership *membership = &common->membership;
     raft_id self = common->identity.member_id;
     return is_wanted(mark) != membership_is_lease_reader(membership, self) && !mark->in_flight &&
-           membership->level >= LEVEL_MOUNTS && membership_find(membership, self) &&
-           raft_leader(common->raft) != RAFT_NOBODY && !common_is_ending(common);
+           membership_find(membership, self) && raft_leader(common->raft) != RAFT_NOBODY &&
+           !common_is_ending(common);
 }
 
 static void on_response(struct node_ask *request, enum err_code code)

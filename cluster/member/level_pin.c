@@ -1,7 +1,12 @@
 #include "cluster/member/level_pin.h"
 
+#include <assert.h>
+
 #include "proto/base/check.h"
 #include "proto/base/units.h"
+#include "proto/level.h"
+
+static_assert(LEVEL_SERVED == 8, "LEVEL_PIN_HELD names it");
 
 unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted)
 {
@@ -18,4 +23,19 @@ unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted)
     if (!is_known || limit < current)
         return current;
     return limit < wanted ? (unsigned)limit : wanted;
+}
+
+static bool deletes_setting(const struct kv_txn *txn)
+{
+    return txn->success_count == 1 && !txn->failure_count && txn->success->kind == KV_OP_DELETE &&
+           !txn->success->del.range_end.size &&
+           bytes_equal(txn->success->del.key, BYTES_LITERAL(LEVEL_PIN_KEY));
+}
+
+enum err_code level_pin_admit(struct kv_request *request)
+{
+    bool passes = request->kind == KV_TXN
+                      ? !kv_txn_writes(&request->txn) || deletes_setting(&request->txn)
+                      : request->kind == KV_AUTH && request->auth.action == AUTH_TOKEN;
+    return passes ? ERR_OK : err_set(&request->err, ERR_READ_ONLY, LEVEL_PIN_HELD);
 }

@@ -4,6 +4,9 @@
  * release refuses a setting that it does not know, but accepts this key. For the same reason, the
  * value is not validated when it is written. The setting affects only what a leader proposes, and
  * never how an entry is applied.
+ *
+ * A limit below LEVEL_SERVED *holds* the level. To ignore it would destroy the way back, so the
+ * cluster only serves reads until the key is deleted.
  */
 #ifndef CLUSTER_LEVEL_PIN_H
 #define CLUSTER_LEVEL_PIN_H
@@ -11,9 +14,16 @@
 #include "mvcc/store/store.h"
 
 #define LEVEL_PIN_KEY KV_PIN_PREFIX "level"
+#define LEVEL_PIN_HELD                                                                             \
+    "the feature level is held below 8, so nothing can be saved: run \"concordfs "                 \
+    "del " LEVEL_PIN_KEY "\", or go back to the earlier release"
 
 /* Returns the highest level from current to wanted that the setting in store allows. If the setting
  * cannot be read or is not a number, that is current, because a rise cannot be undone. */
 unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted);
+
+/* Checks that request may be proposed while the level is held: it deletes the setting, changes no
+ * key, or logs a client in. READ_ONLY, in request->err: it may not. */
+enum err_code level_pin_admit(struct kv_request *request) MUST_USE;
 
 #endif

@@ -206,7 +206,7 @@ struct node_ask {
  * node_membership normally has the change; ask.h lists the exceptions. Errors:
  *   DENIED                       the joiner is not admitted (trust.h), or its program does not know the cluster's level;
  *                                nothing happened
- *   NOT_CAPABLE                  INVITE, ENCRYPT, KEY, DEMOTE: some member's program is too old for it
+ *   NOT_CAPABLE                  PUBLISH: there is no such member
  *   NOT_FOUND, READ_ONLY, BUSY   as change_check.h says; nothing happened
  *   INVALID, EXISTS              as membership_check says; nothing happened
  *   NO_LEADER, CLOSING           nothing happened

@@ -14,8 +14,6 @@
  *   - A leader whose flush hangs while the others commit without it hands the leadership to
  *     the nearest of them. It waits longer if that one is far, since all saves would be slower.
  *
- * Members below LEVEL_PACING send no reports, and count as fast.
- *
  * Loop thread only.
  */
 #ifndef CLUSTER_SLOWNESS_H

@@ -17,7 +17,7 @@
  * Bodies (schema/raft.proto): HELLO PeerHello, REFUSED PeerRefused, MESSAGES PeerMessages; those of
  * the member's own kinds are opaque.
  *
- * These go only to peers that know LEVEL_PACING (pacer.h):
+ * These serve the pacing (pacer.h):
  *     MARK   8 bytes: a number that grows
  *     ACK    the body of the last MARK, in the other direction of the same stream
  *     PART   the next bytes of a whole frame of messages or of the member; other frames may come between its parts.

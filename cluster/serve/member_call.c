@@ -101,8 +101,6 @@ static enum err_code make_encrypt(struct socket_member_call *call, struct node_a
 /* Checks what the leader would refuse only after the removal. */
 static enum err_code check_invitation(const struct membership *membership, struct invitation_change invitation, struct err *err)
 {
-    if (membership->level < LEVEL_ACCESS)
-        return err_set(err, ERR_NOT_CAPABLE, "invitations need feature level %d: use \"concordfs member remove\"", LEVEL_ACCESS);
     invitation.time_ns = (uint64_t)clock_wall_ns(clock_system());
     return invitations_check(&membership->invitations, &invitation, err);
 }

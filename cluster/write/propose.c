@@ -369,6 +369,10 @@ static enum err_code fill_batch(struct proposer *proposer, struct raft *raft, in
            proposer->next_number - proposer->lowest_open < SESSION_OPEN_MAX) {
         struct kv_request *request = request_of(list_pop_front(&proposer->waiting));
         proposer->waiting_count--;
+        if (proposer->admit && proposer->admit(request) != ERR_OK) {
+            proposer_done(proposer, request, request->err.code);
+            continue;
+        }
         request->number = proposer->next_number;
         request->session = proposer->session;
         struct blob *payload = encode(proposer, request);

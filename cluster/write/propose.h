@@ -63,6 +63,7 @@ struct proposer {
     kv_time last_stamp;
     unsigned level;                     /* whose rules new entries may use (proto/level.h) */
     bool awaits_level;                  /* a new cluster is about to get its first one (cluster/member/upgrade.h) */
+    enum err_code (*admit)(struct kv_request *request);     /* may refuse one whose turn has come; NULL: all pass */
     const char *host;                   /* the member's name, for notes (proto/author.h); NULL: none are written */
     struct list answered;               /* kv_requests whose done is to be called, in order */
     const struct pending *pending;      /* what need not be repeated; NULL: everything is */

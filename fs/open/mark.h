@@ -1,4 +1,4 @@
-/* The mark of an unfinished file (meta.is_unfinished), from LEVEL_SAFEGUARDS on. A marked file was
+/* The mark of an unfinished file (meta.is_unfinished). A marked file was
  * saved while its writer may have had more to write. It is readable, but causes no close_write,
  * --on-change or rollout.
  *
@@ -29,7 +29,7 @@
 struct handle;
 
 /* Returns true if a file that is created with these flags of open(2) begins unfinished. */
-bool mark_applies(struct fs *fs, int flags);
+bool mark_applies(int flags);
 /* Returns true if the last close of image has a mark to remove. After a refused save it stays. */
 bool mark_awaits_close(const struct image *image);
 

@@ -98,11 +98,10 @@ struct save {
     bool is_after_pause;           /* only a pause of a new file's writer has asked for it */
     bool is_output_appended;       /* save_prepare_merge has made an append of the frozen list */
     bool puts_content, puts_meta;
-    struct rope content;     /* of the new version */
-    struct buf value;        /* what is put: the bytes of content, or their list */
-    bool is_list;            /* value is the list of its chunks */
-    struct edit edit;        /* encoded: it is put in place of that list */
-    uint64_t truncated_size; /* of the version that a bare truncation has removed */
+    struct rope content; /* of the new version */
+    struct buf value;    /* what is put: the bytes of content, or their list */
+    bool is_list;        /* value is the list of its chunks */
+    struct edit edit;    /* encoded: it is put in place of that list */
     struct upload_wait sending;
     struct extent crowd; /* SENDING: what is being merged */
     uint32_t merges;     /* so far */

@@ -10,7 +10,7 @@
 /* Checks the WRITE op through op->keep.file.handle. Returns true if it has taken op over: then op
  * is refused (refusal.h), or step follows with OK.
  *
- *   EROFS    there is no quorum
+ *   EROFS    there is no quorum, or the feature level is held
  *   ENOENT   the folder of a new file is gone
  */
 bool write_check(struct fs_op *op, op_step step);

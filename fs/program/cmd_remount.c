@@ -31,9 +31,7 @@ static enum err_code request(struct client *client, const char *options, bool ap
         code = client_call(client, &request, &response, err);
     }
     if (code == ERR_INVALID)
-        return err_set(err, code,
-                       "the daemon cannot remount: it serves a backup, or is older than 0.4 and "
-                       "needs \"concordfs upgrade\" first");
+        return err_set(err, code, "the daemon cannot remount: it serves a backup");
     if (code)
         return code;
     char *text = bytes_to_text(response.status), *rest;

@@ -35,13 +35,6 @@ static void take_flags(const struct mount *mount, const struct mount_options *na
     to->is_sync = named->is_sync;
 }
 
-bool mount_is_remounted(const struct mount *mount)
-{
-    struct mount_options first = *mount->options->as_given;
-    first.fs.read_only |= mount->handover->is_client;
-    return !has_same_flags(&first, mount->options);
-}
-
 /* ---- the file ---- */
 
 static enum err_code store(const struct mount *mount, const struct mount_options *options,

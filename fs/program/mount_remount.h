@@ -26,7 +26,5 @@ enum err_code mount_remount(struct mount *mount, const struct socket_mount *requ
 void mount_remount_recall(struct mount *mount);
 /* Forgets them, at the end of a mount and at the start of another one. */
 void mount_remount_forget(const struct mount *mount);
-/* Returns true if the options differ from those of the command line. */
-bool mount_is_remounted(const struct mount *mount);
 
 #endif

@@ -60,7 +60,7 @@ static void make_again(struct fs_op *op, enum err_code code)
         return;
     tree_new_meta(op, op->node, make->type, make->mode, &make->meta);
     make->meta.rdev = make->rdev;
-    make->meta.is_unfinished = op->request.kind == KERNEL_CREATE && mark_applies(op->task.fs, op->request.flags);
+    make->meta.is_unfinished = op->request.kind == KERNEL_CREATE && mark_applies(op->request.flags);
     struct tree tree;
     tree_init(&tree, &op->task);
     if (!op_fence(op, &tree, op->node, op->how, op->raw))

@@ -81,7 +81,7 @@ static void submit_change(struct fs_op *op, enum history_action action, int name
     op_submit(op, step);
 }
 
-/* An errno cannot name the limit or the feature level, so the log does. */
+/* An errno cannot name the limit, so the log does. */
 static void log_refusal(struct fs_op *op)
 {
     struct fs_loop *loop = op->task.fs->loop;
@@ -96,7 +96,7 @@ static void log_refusal(struct fs_op *op)
 
 static void create_on_committed(struct fs_op *op, enum err_code code)
 {
-    if (code == ERR_TOO_WIDE || code == ERR_NOT_CAPABLE)
+    if (code == ERR_TOO_WIDE)
         log_refusal(op);
     if (code == ERR_OK)
         snapshot_answer(op, KV_PIN_BASE + op->task.kv.revision);

@@ -1,4 +1,4 @@
-/* Builds the edit that saves a small change (proto/piece_edit.h), from LEVEL_MOUNTS on.
+/* Builds the edit that saves a small change (proto/piece_edit.h).
  *
  *     edit_begin ──▶ { edit_find_merge, rope_merge } ──▶ edit_carry ──▶ upload ──▶ edit_encode
  *

@@ -15,7 +15,7 @@
 #define PATH_SIZE_MAX 4096              /* PATH_MAX of Linux */
 #define KEY_SIZE_MAX 16384              /* a path of PATH_SIZE_MAX may be shorter than its key is not:
                                            escapes only lengthen names; prefix and etcd's keys on top */
-#define FILE_SIZE_WHOLE (1 * MIB)       /* a file up to this is one value in one entry; the largest below LEVEL_FILES */
+#define FILE_SIZE_WHOLE (1 * MIB)       /* a file up to this is one value in one entry */
 #define FILE_SIZE_MAX_DEFAULT (1024ULL * MIB)
 #define FILE_SIZE_LIMIT (8192ULL * MIB) /* of max_file_size: the list of a file's pieces must fit into one entry */
 #define PIECE_SIZE (256ULL * KIB)       /* of most pieces: reading one byte reads its whole piece */

@@ -1,6 +1,5 @@
 /* The command's part of "publish --rollback": it prepares the guard
- * (cluster/fleet/rollout/guard.h), and ends it with or without a rollback. Below LEVEL_ROLLOUTS
- * there is no guard, and only the command rolls back.
+ * (cluster/fleet/rollout/guard.h), and ends it with or without a rollback.
  */
 #ifndef CLUSTER_COMMAND_FLEET_PUBLISH_ROLLBACK_H
 #define CLUSTER_COMMAND_FLEET_PUBLISH_ROLLBACK_H

@@ -5,8 +5,7 @@
  * removed again is not in it, and neither is an editor's swap file. A command without any other
  * effect has no entry. Like change_log.h, the log follows a scope to its earlier name.
  *
- * The cost of an entry depends on the size of its command, not on the length of the history. With a
- * member of release 0.3 it is higher: a request for each revision.
+ * The cost of an entry depends on the size of its command, not on the length of the history.
  */
 #ifndef CLUSTER_COMMAND_HISTORY_COMMAND_LOG_H
 #define CLUSTER_COMMAND_HISTORY_COMMAND_LOG_H

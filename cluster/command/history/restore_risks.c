@@ -21,7 +21,7 @@ struct risks {
     const struct location *mount; /* where unpublished locks can be seen */
     struct err *err;
     uint64_t quota_used, quota_limit;
-    uint64_t quota_available; /* 0 from an older member */
+    uint64_t quota_available;
     bool has_published_locks;
     bool may_rename; /* then "before" need not describe the file that has the key now */
     size_t count;

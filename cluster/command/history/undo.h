@@ -63,7 +63,7 @@ struct undo {
 
 /* Changes nothing. An overlap is no error. Errors:
  *   NOT_FOUND    no such command has changed the scope
- *   NOT_CAPABLE  the cluster has a member of an earlier release
+ *   NOT_CAPABLE  see client_check_level
  *   and those of HISTORY_UNDO_PLAN and client_call */
 enum err_code undo_prepare(struct undo *undo, struct err *err) MUST_USE;
 /* Applies the undo in one revision; the store decides anew what that writes. changes is then what

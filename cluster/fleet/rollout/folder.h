@@ -22,8 +22,6 @@
  *   - A rollback is confirmed without an attempt only if it equals the confirmed state.
  *   - No host is admitted to a target that replaces a confirmed file by an unfinished one.
  *
- * Jobs, withdrawals, delays, and the last two invariants need LEVEL_SAFEGUARDS.
- *
  * Loop thread only.
  */
 #ifndef CLUSTER_FLEET_ROLLOUT_FOLDER_H

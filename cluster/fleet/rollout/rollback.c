@@ -79,8 +79,7 @@ struct history_change rollback_change(struct rollback *rollback)
     for (size_t i = 0; i < count; i++)
         if (i == 0 || history_edit_compare(&paths[i - 1], &paths[i]) != 0)
             history_edit_append(&paths[i], &rollback->edits);
-    /* The last two fields need LEVEL_ROLLOUTS, which a cluster with a guard has. Ending the guard
-     * in the same entry keeps the command and the leader from both rolling back. */
+    /* Ending the guard in the same entry keeps the command and the leader from both rolling back. */
     return (struct history_change){.action = HISTORY_RESTORE,
                                    .scope = rollback->top.scope,
                                    .revision = rollback->base,

@@ -33,7 +33,6 @@
  * Assumption: no leader's clock runs 25 % faster than a holder's.
  *
  * Nothing is stored. A holder that restarts has no lease, and a leader that restarts is a new one.
- * Marks exist from LEVEL_MOUNTS on, so all members of a cluster with leases follow these rules.
  *
  * Loop thread only.
  */

@@ -11,7 +11,7 @@ enum {
  * the pause between the last sign that one is being sent and the first that its entry is
  * arriving. */
 #define BULK_GAP_NS (2 * NS_PER_S)
-/* Leaders before version 0.5 send no receipts. So the wait on a busy link also ends after this
+/* A receipt may never come. So the wait on a busy link also ends after this
  * time, plus what the open bulk data needs at the lowest rate. */
 #define BUSY_PATIENCE_NS (10 * NS_PER_S)
 #define BULK_RATE_MIN (4 * KIB) /* bytes per second, to the leader and back */

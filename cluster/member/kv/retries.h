@@ -10,7 +10,7 @@
  *
  * On a busy link, its entry may still be on its way back. The member then requests a receipt, the
  * leader's last index, behind its proposals. It repeats those that are still missing when its own
- * log has reached that index. Leaders before version 0.5 ignore that request. So the wait on a busy
+ * log has reached that index. As a last defence, the wait on a busy
  * link also ends after a time that is long enough for the slowest one.
  *
  * Loop thread only.

@@ -16,9 +16,8 @@
  *
  * The copy stops if it is unused (it has no newer saves and no other members), and the old cluster
  * works and has newer saves. It works if a member has a leader, or a majority of the voters
- * responds. Members of versions 0.1 and 0.2 cannot report their saves; if they are running as a
- * majority, they are assumed to have newer ones. In all other cases the old members stop: at the
- * first contact if the copy is in use, otherwise after they had MEETING_NS to respond.
+ * responds. In all other cases the old members stop: at the first contact if the copy is in use,
+ * otherwise after they had MEETING_NS to respond.
  *
  * Invariants
  *   - Only the copy decides. Queries and responses change nothing, so they can be lost or

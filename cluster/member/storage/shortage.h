@@ -3,8 +3,7 @@
  *     free bytes   0 ......... SPACE_LOW ......... SPACE_ENOUGH .........
  *                     low        tight, or still low (space.h)      fine
  *
- * A member that is not fine reports its disk to the others once a second. A member of 0.3 only
- * reports that it is low, and is assumed to have no free bytes then.
+ * A member that is not fine reports its disk to the others once a second.
  *
  * Deleted history is lost on all members, so there are two conditions:
  *   - A majority of the voters needs it. Otherwise the cluster continues without the short disks,

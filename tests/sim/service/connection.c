@@ -27,10 +27,7 @@ static void send_report(struct daemon *daemon)
 {
     if (daemon->link != LINK_UP || !machine_is_reachable(daemon->machine, false))
         return;
-    struct report_entry *entry = change_entry(daemon, daemon->member);
-    if (entry->report.hook.passes != daemon->process.report.hook.passes)
-        entry->probed_ms = entry->seen_ms;
-    entry->report = daemon->process.report;
+    change_entry(daemon, daemon->member)->report = daemon->process.report;
 }
 
 /* Ends the feed. The member notices that after member_notices_ms, and the host dials again after
