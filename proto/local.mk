@@ -71,7 +71,7 @@ libproto_a_SOURCES = \
 	proto/rollout.c proto/rollout.h proto/rollout_pb.c \
 	proto/rollout_edits.c proto/rollout_edits.h \
 	proto/socket_pb.c \
-	proto/status.c proto/status.h \
+	proto/status.c proto/status.h proto/status_table.h proto/status_text.c \
 	proto/status_report.c proto/status_report.h proto/verify.h \
 	proto/companion.h proto/when.c proto/when.h \
 	proto/xattr.c proto/xattr.h

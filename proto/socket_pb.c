@@ -355,9 +355,9 @@ static Kv__TxnResponse *txn_result_build(struct arena *arena, const struct kv_tx
 static Kv__SocketReport__Field *report_field_build(struct arena *arena, const struct status_field *field)
 {
     BUILD(arena, Kv__SocketReport__Field, KV__SOCKET_REPORT__FIELD__INIT);
-    message->name = binary(field->name);
+    message->name = binary(bytes_of_text(field->name));
     message->type = field->type;
-    message->text = binary(field->text);
+    message->text = binary(bytes_of_text(field->text));
     message->number = field->number;
     message->problem = field->problem;
     return message;
@@ -387,7 +387,7 @@ static Kv__SocketReport *report_build(struct arena *arena, const struct status_r
 {
     BUILD(arena, Kv__SocketReport, KV__SOCKET_REPORT__INIT);
     size_t field_count = 0, member_count = 0;
-    message->has_codes = report->has_codes;
+    message->has_codes = message->is_complete = true;
     for (const struct status_field *field = report->fields; field; field = field->next)
         field_count++;
     for (const struct status_member *member = report->members; member; member = member->next)
@@ -633,14 +633,15 @@ static enum err_code report_decode(struct decoder *decoder, struct bytes from, s
     if (!message)
         return broken(decoder, "answer");
     *ret = status_report_new(decoder->arena);
-    (*ret)->has_codes = message->has_codes;
+    (*ret)->is_complete = message->is_complete;
     for (size_t i = 0; i < message->n_fields; i++) {
         const Kv__SocketReport__Field *field = message->fields[i];
         enum status_problem problem = field->problem < STATUS_PROBLEM_COUNT ? field->problem : STATUS_PROBLEM_NONE;
+        const char *name = arena_text(decoder->arena, message_bytes(field->name));
         if (field->type <= STATUS_FLAG)
-            status_report_add(*ret, &(struct status_field){.name = message_bytes(field->name), .type = field->type,
-                                                           .text = message_bytes(field->text), .number = field->number,
-                                                           .problem = problem});
+            status_report_add(*ret, &(struct status_field){.key = status_key_of(name), .name = name, .type = field->type,
+                                                           .text = arena_text(decoder->arena, message_bytes(field->text)),
+                                                           .number = field->number, .problem = problem});
     }
     for (size_t i = 0; i < message->n_members; i++) {
         struct status_member member = report_member_of(message->members[i]);

@@ -1,7 +1,24 @@
 #include "proto/status_report.h"
 
 #include <inttypes.h>
-#include <stdio.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "proto/base/check.h"
+#include "proto/base/mem.h"
+
+#define ROW(key, text, kind, ...)                                                                  \
+    [STATUS_##key] = {.name = text, .type = STATUS_##kind, .severity = SEVERITY_##__VA_ARGS__},
+const struct status_row status_table[STATUS_UNKNOWN + 1] = {STATUS_TABLE(ROW)};
+
+enum status_key status_key_of(const char *name)
+{
+    const char *peer = status_table[STATUS_PEER].name;
+    enum status_key key = 0;
+    while (key < STATUS_UNKNOWN && strcmp(name, status_table[key].name) != 0)
+        key++;
+    return strncmp(name, peer, strlen(peer)) == 0 ? STATUS_PEER : key;
+}
 
 /* ---- the report ---- */
 
@@ -19,21 +36,10 @@ void status_report_add(struct status_report *report, const struct status_field *
     struct status_field *copy = ARENA_NEW(report->arena, struct status_field);
     *copy = *field;
     copy->next = NULL;
-    copy->name = arena_copy(report->arena, field->name);
-    copy->text = arena_copy(report->arena, field->text);
+    copy->name = arena_text(report->arena, bytes_of_text(field->name));
+    copy->text = arena_text(report->arena, bytes_of_text(field->text));
     *(report->last_field ? &report->last_field->next : &report->fields) = copy;
     report->last_field = copy;
-}
-
-static void add(struct status_report *report, const char *name, struct status_field field)
-{
-    field.name = bytes_of_text(name);
-    status_report_add(report, &field);
-}
-
-void status_report_add_number(struct status_report *report, const char *name, uint64_t number)
-{
-    add(report, name, (struct status_field){.type = STATUS_NUMBER, .number = number});
 }
 
 void status_report_add_member(struct status_report *report, const struct status_member *member)
@@ -49,86 +55,171 @@ void status_report_add_member(struct status_report *report, const struct status_
     report->last_member = copy;
 }
 
+struct status_report *status_report_copy(const struct status_report *report, struct arena *arena)
+{
+    struct status_report *copy = status_report_new(arena);
+    for (const struct status_field *field = report->fields; field; field = field->next)
+        status_report_add(copy, field);
+    for (const struct status_member *member = report->members; member; member = member->next)
+        status_report_add_member(copy, member);
+    return copy;
+}
+
 void status_report_mark(struct status_report *report, enum status_problem problem)
 {
     if (report)
         report->last_field->problem = problem;
 }
 
-const struct status_field *status_report_find(const struct status_report *report, const char *name)
+/* ---- reading ---- */
+
+const struct status_field *status_report_find(const struct status_report *report,
+                                              enum status_key key)
 {
     const struct status_field *field = report->fields;
-    while (field && !bytes_equal(field->name, bytes_of_text(name)))
+    while (field && field->key != key)
         field = field->next;
     return field;
 }
 
-/* ---- the writer ---- */
-
-void status_write_text(const struct status_writer *to, const char *name, const char *value)
+const char *status_report_text(const struct status_report *report, enum status_key key)
 {
-    buf_append_format(to->text, "%s: ", name);
-    size_t start = to->text->size;
-    for (; *value; value++)
-        buf_append_u8(to->text, (unsigned char)*value < ' ' ? '?' : (uint8_t)*value);
-    struct bytes written = bytes_skip(buf_bytes(to->text), start);
-    add(to->report, name, (struct status_field){.type = STATUS_TEXT, .text = written});
-    buf_append_u8(to->text, '\n');
+    const struct status_field *field = status_report_find(report, key);
+    return field && field->type != STATUS_NONE && field->text[0] ? field->text : NULL;
 }
 
-void status_write_number(const struct status_writer *to, const char *name, uint64_t value)
+uint64_t status_report_number(const struct status_report *report, enum status_key key)
 {
-    buf_append_format(to->text, "%s: %" PRIu64 "\n", name, value);
-    status_report_add_number(to->report, name, value);
+    const struct status_field *field = status_report_find(report, key);
+    return field ? field->number : 0;
 }
 
-void status_write_none(const struct status_writer *to, const char *name, const char *word)
+bool status_report_has_problem(const struct status_report *report, enum status_problem problem)
 {
-    buf_append_format(to->text, "%s: %s\n", name, word);
-    add(to->report, name, (struct status_field){.type = STATUS_NONE});
+    const struct status_field *field = report->fields;
+    while (field && field->problem != problem)
+        field = field->next;
+    return field != NULL;
 }
 
-void status_write_flag(const struct status_writer *to, const char *name, bool value,
+enum severity status_report_severity(const struct status_report *report, enum status_key key)
+{
+    bool is_tolerated = key == STATUS_LAST_ERROR && status_is_of_client(report);
+    return is_tolerated ? SEVERITY_WARNING : status_table[key].severity;
+}
+
+bool status_report_has_text(const struct status_report *report, enum status_key key,
+                            const char *text)
+{
+    const char *own = status_report_text(report, key);
+    return own && strcmp(own, text) == 0;
+}
+
+bool status_is_of_member(const struct status_report *report)
+{
+    return !status_report_find(report, STATUS_ROLE);
+}
+
+bool status_is_of_client(const struct status_report *report)
+{
+    return status_report_has_text(report, STATUS_ROLE, STATUS_ROLE_CLIENT);
+}
+
+bool status_is_of_backup(const struct status_report *report)
+{
+    return status_report_has_text(report, STATUS_ROLE, STATUS_ROLE_BACKUP);
+}
+
+/* ---- writing ---- */
+
+void status_write_field(const struct status_writer *to, struct status_field field)
+{
+    const struct status_row *row = &status_table[field.key];
+    char *text = mem_xstrdup(field.text);
+    for (char *at = text; *at; at++)
+        if ((unsigned char)*at < ' ')
+            *at = '?';
+    field.name = field.name ? field.name : row->name;
+    field.type = row->type;
+    field.text = text;
+    if (to->text && !row->has_no_line)
+        buf_append_format(to->text, "%s: %s\n", field.name, text);
+    if (row->type != STATUS_LINE)
+        status_report_add(to->report, &field);
+    free(text);
+}
+
+void status_write_text(const struct status_writer *to, enum status_key key, const char *value)
+{
+    CHECK(status_table[key].type == STATUS_TEXT || status_table[key].type == STATUS_LINE);
+    status_write_field(to, (struct status_field){.key = key, .text = value});
+}
+
+void status_write_format(const struct status_writer *to, enum status_key key, const char *format,
+                         ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    char *value = mem_xvformat(format, arguments);
+    va_end(arguments);
+    status_write_text(to, key, value);
+    free(value);
+}
+
+void status_write_number(const struct status_writer *to, enum status_key key, uint64_t value)
+{
+    CHECK(status_table[key].type == STATUS_NUMBER);
+    char *text = mem_xformat("%" PRIu64, value);
+    status_write_field(to, (struct status_field){.key = key, .text = text, .number = value});
+    free(text);
+}
+
+void status_write_none(const struct status_writer *to, enum status_key key, const char *word)
+{
+    CHECK(status_table[key].type != STATUS_LINE);
+    status_write_field(to, (struct status_field){.key = key, .text = word});
+    if (to->report)
+        to->report->last_field->type = STATUS_NONE;
+}
+
+void status_write_flag(const struct status_writer *to, enum status_key key, bool value,
                        const char *words)
 {
-    buf_append_format(to->text, "%s: %s\n", name, words);
-    add(to->report, name, (struct status_field){.type = STATUS_FLAG, .number = value});
-}
-
-static void write_id(const struct status_writer *to, const char *name, uint64_t id,
-                     const char *remark)
-{
-    char text[17];
-    snprintf(text, sizeof(text), "%016" PRIx64, id);
-    buf_append_format(to->text, "%s: %s%s\n", name, text, remark);
-    add(to->report, name, (struct status_field){.type = STATUS_TEXT, .text = bytes_of_text(text)});
+    CHECK(status_table[key].type == STATUS_FLAG);
+    status_write_field(to, (struct status_field){.key = key, .text = words, .number = value});
 }
 
 void status_write_ids(const struct status_writer *to, uint64_t cluster_id, uint64_t member_id,
                       uint64_t leader_id)
 {
-    write_id(to, "cluster", cluster_id, "");
-    write_id(to, "member", member_id, "");
-    if (leader_id)
-        write_id(to, "leader", leader_id, leader_id == member_id ? " (this member)" : "");
-    else
-        status_write_none(to, "leader", "none");
+    status_write_format(to, STATUS_CLUSTER, "%016" PRIx64, cluster_id);
+    status_write_format(to, STATUS_MEMBER, "%016" PRIx64, member_id);
+    if (!leader_id) {
+        status_write_none(to, STATUS_LEADER, "none");
+        return;
+    }
+    /* Only the line has the remark. */
+    status_write_format(&(struct status_writer){.text = to->text}, STATUS_LEADER,
+                        "%016" PRIx64 "%s", leader_id,
+                        leader_id == member_id ? " (this member)" : "");
+    status_write_format(&(struct status_writer){.report = to->report}, STATUS_LEADER, "%016" PRIx64,
+                        leader_id);
 }
 
 void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t limit)
 {
-    buf_append_format(to->text, "quota: %" PRIu64 " of %" PRIu64 " bytes\n", used, limit);
-    status_report_add_number(to->report, "quota_used", used);
-    status_report_add_number(to->report, "quota_limit", limit);
+    status_write_format(to, STATUS_QUOTA, "%" PRIu64 " of %" PRIu64 " bytes", used, limit);
+    status_write_number(to, STATUS_QUOTA_USED, used);
+    status_write_number(to, STATUS_QUOTA_LIMIT, limit);
 }
 
 void status_write_log(const struct status_writer *to, uint64_t term, uint64_t index,
                       uint64_t applied, uint64_t newest)
 {
-    status_write_number(to, "term", term);
-    status_write_number(to, "index", index);
-    status_write_number(to, "applied", applied);
-    status_write_number(to, "lag", newest > applied ? newest - applied : 0);
+    status_write_number(to, STATUS_TERM, term);
+    status_write_number(to, STATUS_INDEX, index);
+    status_write_number(to, STATUS_APPLIED, applied);
+    status_write_number(to, STATUS_LAG, newest > applied ? newest - applied : 0);
 }
 
 static void append_column(struct buf *text, struct bytes value, int width)

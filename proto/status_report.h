@@ -1,18 +1,19 @@
-/* The status of a member and the list of members as data, for "--json". A member sends it beside
- * the text (proto/status.h). A writer produces both at once, so they cannot differ.
+/* The status of a daemon and the list of members as data. A daemon sends it beside the text
+ * (proto/status.h). A writer produces both at once, so they cannot differ. Commands only print the
+ * text, and take every value from the report.
  *
  * A report lives in its arena. Its functions copy their arguments. Any thread.
  */
 #ifndef PROTO_STATUS_REPORT_H
 #define PROTO_STATUS_REPORT_H
 
+#include <sys/types.h>
+
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"
+#include "proto/status_table.h"
 
-/* The numbers are sent over the local socket. */
-enum status_type { STATUS_NONE, STATUS_TEXT, STATUS_NUMBER, STATUS_FLAG };
-
-/* What is wrong, where the name of a field does not tell. These numbers are sent too. */
+/* What is wrong, where the name of a field does not tell. These numbers are sent. */
 enum status_problem {
     STATUS_PROBLEM_NONE,
     STATUS_PROBLEM_DISK_FULL,
@@ -23,15 +24,18 @@ enum status_problem {
     STATUS_PROBLEM_HISTORY_QUOTA, /* history was shortened */
     STATUS_PROBLEM_HISTORY_DISK,
     STATUS_PROBLEM_KEEPER_LOST,
+    STATUS_PROBLEM_CLIENT_PORT,   /* it admits nobody, or everybody */
+    STATUS_PROBLEM_SCRUB_STALLED, /* that member makes no progress */
     STATUS_PROBLEM_COUNT
 };
 
 struct status_field {
     struct status_field *next;
-    struct bytes name;
+    enum status_key key;
+    const char *name;
     enum status_type type;
-    struct bytes text;
-    uint64_t number; /* also of a flag */
+    const char *text; /* also the words for a flag or an absent value; never NULL in a report */
+    uint64_t number;  /* also of a flag, and the time in a text (status_write_time) */
     enum status_problem problem;
 };
 
@@ -49,34 +53,68 @@ struct status_report {
     struct arena *arena;
     struct status_field *fields, *last_field; /* a name may occur more than once */
     struct status_member *members, *last_member;
-    /* The fields problem and is_missing are set. That is false for a report from a member up to
-     * version 0.4, and for one that was read through etcd's API. */
-    bool has_codes;
+    bool is_complete; /* false: it needs status_report_complete */
 };
 
 struct status_report *status_report_new(struct arena *arena);
+struct status_report *status_report_copy(const struct status_report *report, struct arena *arena);
 /* These do nothing if report is NULL. */
 void status_report_add(struct status_report *report, const struct status_field *field);
-void status_report_add_number(struct status_report *report, const char *name, uint64_t number);
 void status_report_add_member(struct status_report *report, const struct status_member *member);
 /* Sets the problem of the field that was added last. */
 void status_report_mark(struct status_report *report, enum status_problem problem);
-/* Returns the first field of that name, or NULL. */
-const struct status_field *status_report_find(const struct status_report *report, const char *name);
 
-/* Each function appends one line to text, and its values to report. */
+/* ---- reading ---- */
+
+/* Returns the first field with that key, or NULL. */
+const struct status_field *status_report_find(const struct status_report *report,
+                                              enum status_key key);
+/* Returns its text; NULL if that is empty, or the value is absent. */
+const char *status_report_text(const struct status_report *report, enum status_key key);
+/* Returns its number or flag, or 0. */
+uint64_t status_report_number(const struct status_report *report, enum status_key key);
+bool status_report_has_text(const struct status_report *report, enum status_key key,
+                            const char *text);
+bool status_report_has_problem(const struct status_report *report, enum status_problem problem);
+/* Returns the severity of the table, except that the last error of a client is only a warning: a
+ * client stays healthy while its copy is recent. */
+enum severity status_report_severity(const struct status_report *report, enum status_key key);
+
+#define STATUS_ROLE_CLIENT "client" /* the values of STATUS_ROLE, which a member lacks */
+#define STATUS_ROLE_BACKUP "backup"
+bool status_is_of_member(const struct status_report *report); /* or of etcd */
+bool status_is_of_client(const struct status_report *report); /* a client mount or sync client */
+bool status_is_of_backup(const struct status_report *report);
+
+/* Returns the key for a name that was received. */
+enum status_key status_key_of(const char *name);
+/* Derives from text what etcd and daemons up to 1.2.1 do not send as data: the words for flags and
+ * absent values, the times, and some problems. client_call does that for all commands. */
+void status_report_complete(struct status_report *report, struct bytes text);
+/* Returns the value of a line, borrowed from text; empty if there is no such line. It is for text
+ * that comes without a report, such as .fs/status. */
+struct bytes status_find(struct bytes text, const char *name);
+
+/* ---- writing ---- */
+
+/* Each function appends a line to text, and a field to report, as the row of its key says. Control
+ * characters become '?'. */
 struct status_writer {
-    struct buf *text;
-    struct status_report *report; /* NULL: only text is wanted */
+    struct buf *text; /* either may be NULL */
+    struct status_report *report;
+    uid_t uid; /* of the reader. The socket uses 0: only root and the daemon's user can reach it */
 };
 
-/* Control characters in value become '?'. */
-void status_write_text(const struct status_writer *to, const char *name, const char *value);
-void status_write_number(const struct status_writer *to, const char *name, uint64_t value);
+/* The type comes from the table, and so does the name if field has none. */
+void status_write_field(const struct status_writer *to, struct status_field field);
+void status_write_text(const struct status_writer *to, enum status_key key, const char *value);
+void status_write_format(const struct status_writer *to, enum status_key key, const char *format,
+                         ...) __attribute__((format(printf, 3, 4)));
+void status_write_number(const struct status_writer *to, enum status_key key, uint64_t value);
 /* A value that is absent; the text has word in its place. */
-void status_write_none(const struct status_writer *to, const char *name, const char *word);
+void status_write_none(const struct status_writer *to, enum status_key key, const char *word);
 /* A value that is true or false; the text has words in its place. */
-void status_write_flag(const struct status_writer *to, const char *name, bool value,
+void status_write_flag(const struct status_writer *to, enum status_key key, bool value,
                        const char *words);
 /* Three lines. leader_id 0: there is none. */
 void status_write_ids(const struct status_writer *to, uint64_t cluster_id, uint64_t member_id,
@@ -86,7 +124,7 @@ void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t 
  * last entry that any member is known to have. */
 void status_write_log(const struct status_writer *to, uint64_t term, uint64_t index,
                       uint64_t applied, uint64_t newest);
-/* A line of "member list". */
+/* A line of "member list". It needs to->text. */
 void status_write_member(const struct status_writer *to, const struct status_member *member);
 
 #endif

@@ -16,7 +16,6 @@
 #include "cluster/platform/running_syncs.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
-#include "proto/status.h"
 
 #define STATUS_TEXT_MAX 65536
 
@@ -160,11 +159,17 @@ static enum err_code folder_of_dead_mount(const char *place, char **ret_folder, 
                    "folder, or the journal; commands need that folder as --data", place);
 }
 
-static bool has_id(struct bytes status, const char *name, uint64_t id)
+/* The socket is not known yet, so the file .fs/status is the only source. */
+static bool has_line(struct bytes status, enum status_key key, const char *value)
+{
+    return bytes_equal(status_find(status, status_table[key].name), bytes_of_text(value));
+}
+
+static bool has_id(struct bytes status, enum status_key key, uint64_t id)
 {
     char text[sizeof(id) * 2 + 1];
     snprintf(text, sizeof(text), "%016" PRIx64, id);
-    return bytes_equal(status_find(status, name), bytes_of_text(text));
+    return has_line(status, key, text);
 }
 
 /* Returns true if folder is certainly not that of the member with this status. Other users cannot read its identity. */
@@ -173,17 +178,17 @@ static bool is_foreign(char *folder, struct bytes status)
     struct datadir dir = {.path = folder, .lock_fd = -1};
     struct err ignored;
     if (!datadir_may_have_identity(folder))
-        return !has_member(folder) && !(status_is_of_client(status) && datadir_is_of_client(folder)) &&
-               !(status_is_of_backup(status) && datadir_is_of_backup(folder));
+        return !has_member(folder) && !(has_line(status, STATUS_ROLE, STATUS_ROLE_CLIENT) && datadir_is_of_client(folder)) &&
+               !(has_line(status, STATUS_ROLE, STATUS_ROLE_BACKUP) && datadir_is_of_backup(folder));
     bool is_known = disk_posix_new(folder, &dir.disk, &ignored) == ERR_OK && datadir_read_identity(&dir, &ignored) == ERR_OK;
     disk_posix_free(dir.disk);
-    return is_known && !(has_id(status, "cluster", dir.identity.cluster_id) && has_id(status, "member", dir.identity.member_id));
+    return is_known && !(has_id(status, STATUS_CLUSTER, dir.identity.cluster_id) && has_id(status, STATUS_MEMBER, dir.identity.member_id));
 }
 
 /* The status has the path that the member was started with, which may lead elsewhere by now. */
 static enum err_code folder_of_status(const char *place, struct bytes status, char **ret_folder, struct err *err)
 {
-    struct bytes named = status_find(status, "data");
+    struct bytes named = status_find(status, status_table[STATUS_DATA].name);
     if (!named.size)
         return err_set(err, ERR_INVALID, "the mount at \"%s\" has no member on this host", place);
     char *folder = bytes_to_text(named);

@@ -11,7 +11,6 @@
 #include "cluster/client/remote_pb.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
-#include "proto/status_report.h"
 
 #define CLUSTER "/etcdserverpb.Cluster/"
 #define MAINTENANCE "/etcdserverpb.Maintenance/"
@@ -192,19 +191,19 @@ static void write_status(const struct status_writer *to, const char *endpoint,
                          const struct view *view)
 {
     const Api__StatusResponse *status = view->status;
-    status_write_text(to, "endpoint", endpoint);
-    status_write_text(to, "etcd version", status->version);
+    status_write_text(to, STATUS_ENDPOINT, endpoint);
+    status_write_text(to, STATUS_ETCD_VERSION, status->version);
     status_write_ids(to, view->header.cluster_id, view->header.member_id, status->leader);
-    status_write_flag(to, "quorum", status->leader != 0, status->leader ? "yes" : "lost");
-    status_write_number(to, "revision", (uint64_t)view->header.revision);
+    status_write_flag(to, STATUS_QUORUM, status->leader != 0, status->leader ? "yes" : "lost");
+    status_write_number(to, STATUS_REVISION, (uint64_t)view->header.revision);
     status_write_quota(to, (uint64_t)status->dbsize, (uint64_t)status->dbsizequota);
     status_write_log(to, status->raftterm, status->raftindex, status->raftappliedindex,
                      status->raftindex);
     write_members(to, view, "member ");
     for (size_t i = 0; i < status->n_errors; i++)
-        status_write_text(to, "last error", status->errors[i]);
+        status_write_text(to, STATUS_LAST_ERROR, status->errors[i]);
     if (!status->n_errors)
-        status_write_none(to, "last error", "none");
+        status_write_none(to, STATUS_LAST_ERROR, "none");
 }
 
 /* Serves SOCKET_STATUS and SOCKET_MEMBER. */
@@ -216,7 +215,7 @@ static enum err_code ask_cluster(struct client *client, const struct socket_requ
     enum err_code code = get_view(client, &view, err);
     if (!view.list)
         return code;
-    const struct status_writer to = {&text, status_report_new(&client->arena)};
+    const struct status_writer to = {.text = &text, .report = status_report_new(&client->arena)};
     if (request->kind == SOCKET_STATUS)
         write_status(&to, remote_endpoint(client->remote), &view);
     else if (request->member.action == SOCKET_MEMBER_LIST)

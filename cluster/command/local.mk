@@ -54,7 +54,6 @@ libcluster_a_SOURCES += \
 	cluster/command/repair.c cluster/command/repair.h \
 	cluster/command/report.h \
 	cluster/command/report_jansson.c \
-	cluster/command/report_text.c \
 	cluster/command/wrong_clock.c cluster/command/wrong_clock.h \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
 	cluster/command/pack_jansson.c cluster/command/pack.h \

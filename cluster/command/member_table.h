@@ -3,10 +3,9 @@
 #define CLUSTER_COMMAND_MEMBER_TABLE_H
 
 #include "cluster/client/client.h"
-#include "proto/status_report.h"
 
 /* Reads the members into arena. One without a name has its id as the name, and is_missing is set as
- * in status, which has codes (report.h). Errors: those of client_call. */
+ * in status. Errors: those of client_call. */
 enum err_code member_table_read(struct client *client, const struct status_report *status,
                                 struct arena *arena, const struct status_member **ret,
                                 struct err *err) MUST_USE;

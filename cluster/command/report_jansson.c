@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "cluster/command/cmd_print.h"
-#include "cluster/fleet/expiry_list.h"
 #include "proto/base/check.h"
+#include "proto/base/mem.h"
 
 /* Returns from as a string. If it is not UTF-8, '?' replaces its bytes above ASCII. */
 static json_t *string_of(struct bytes from)
@@ -45,16 +45,17 @@ static json_t *members_of(const struct status_report *list)
     return array;
 }
 
-static json_t *value_of(const struct status_field *field)
+json_t *report_value_of(const struct status_field *field, json_t *(*to_string)(struct bytes))
 {
-    switch (field->type) {
+    switch (field ? field->type : STATUS_NONE) {
     case STATUS_TEXT:
-        return string_of(field->text);
+        return to_string(bytes_of_text(field->text));
     case STATUS_NUMBER:
         return json_integer((json_int_t)field->number);
     case STATUS_FLAG:
         return json_boolean(field->number);
     case STATUS_NONE:
+    case STATUS_LINE:
         break;
     }
     return json_null();
@@ -67,16 +68,20 @@ static void append_to_array(json_t *object, const char *name, json_t *value)
     json_array_append_new(json_object_get(object, name), value);
 }
 
-/* Of several fields with one name, the last counts, unless they make an array. */
+/* A field that repeats has all values in its array. Its own name has the first error, which is the
+ * most urgent one, or else the last value. An array of the same name takes that place. */
 static void set_field(json_t *object, const struct status_field *field)
 {
-    char *name = bytes_to_text(field->name);
+    const struct status_row *row = &status_table[field->key];
+    char *name = mem_xstrdup(field->name);
     for (char *space = name; (space = strchr(space, ' ')) != NULL;)
         *space = '_';
-    if (strcmp(name, EXPIRY_LIST_FIELD) == 0)
-        append_to_array(object, name, value_of(field));
-    else
-        json_object_set_new(object, name, value_of(field));
+    bool is_taken = (row->array && strcmp(name, row->array) == 0) ||
+                    (row->severity == SEVERITY_ERROR && json_object_get(object, name));
+    if (!is_taken)
+        json_object_set_new(object, name, report_value_of(field, string_of));
+    if (row->array && field->type != STATUS_NONE)
+        append_to_array(object, row->array, report_value_of(field, string_of));
     free(name);
 }
 

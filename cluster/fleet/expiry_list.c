@@ -76,8 +76,7 @@ void expiry_list_write_status(const struct expiry_list *list, const struct statu
     for (size_t i = 0; i < list->count && is_due(list, &list->items[i]); i++) {
         struct buf line = {0};
         format_item(&list->items[i], list->now_s, &line);
-        buf_append_u8(&line, 0);
-        status_write_text(to, EXPIRY_LIST_FIELD, (const char *)line.data);
+        status_write_format(to, STATUS_EXPIRY, "%.*s", (int)line.size, (const char *)line.data);
         buf_release(&line);
     }
 }

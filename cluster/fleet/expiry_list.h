@@ -12,7 +12,6 @@
 #include "proto/status_report.h"
 
 #define EXPIRY_LIST_MAX 64
-#define EXPIRY_LIST_FIELD "expiry" /* the name of its lines in a status */
 
 enum expiry_kind { EXPIRY_CERTIFICATE, EXPIRY_INVITATION, EXPIRY_CREDENTIAL };
 

@@ -37,12 +37,10 @@ void lockout_write_status(const struct kv_range_result *records, const struct st
     size_t count = count_refused(records);
     if (count == 0)
         return;
-    char *line =
-        mem_xformat("%zu %s refused after 30 days of absence, and left with old files; "
-                    "see \"concordfs host list\", and restart %s with a new invitation",
-                    count, count == 1 ? "host is" : "hosts are", count == 1 ? "it" : "them");
-    status_write_text(to, "locked out", line);
-    free(line);
+    status_write_format(to, STATUS_LOCKED_OUT,
+                        "%zu %s refused after 30 days of absence, and left with old files; "
+                        "see \"concordfs host list\", and restart %s with a new invitation",
+                        count, count == 1 ? "host is" : "hosts are", count == 1 ? "it" : "them");
 }
 
 void lockout_write_metric(const struct kv_range_result *records, struct buf *ret)

@@ -9,7 +9,6 @@
 #include "proto/pieces.h"
 #include "proto/rollout.h"
 #include "proto/status.h"
-#include "proto/status_report.h"
 
 #define ID_DIGITS 12 /* as in "host list" */
 #define HIDDEN_TEXT "(hidden: it may concern files outside the prefix of the credential)"
@@ -452,13 +451,9 @@ void publish_guard_status(const struct publish_guard *guard, const struct kv_sta
                           struct socket_response *ret)
 {
     ret->report = status_report_new(guard->arena);
-    status_report_add_number(ret->report, "quota_used", status->quota_used);
-    status_report_add_number(ret->report, "quota_limit", status->quota_limit);
-    status_report_add_number(ret->report, "level", status->level);
-    status_report_add_number(ret->report, "max_file_size", status->file_size_max);
-    status_report_add_number(ret->report, "disk_free", status->disk_free);
-    status_report_add_number(ret->report, "disk_total", status->disk_total);
-    status_add_write_limits(ret->report, status);
+    const struct status_writer to = {.report = ret->report};
+    status_write_number(&to, STATUS_LEVEL, status->level);
+    status_write_limits(&to, status);
 }
 
 /* ---- reports ---- */

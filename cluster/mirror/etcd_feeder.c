@@ -624,15 +624,15 @@ static void identify(struct feeder *feeder, struct feeder_identity *ret)
     ret->group[0] = '\0';
 }
 
-static void describe(struct feeder *feeder, struct buf *ret)
+static void describe(struct feeder *feeder, const struct status_writer *to)
 {
     const struct etcd_feeder *etcd = of_feeder(feeder);
-    buf_append_format(ret, "endpoints: %s\n", etcd->options.endpoints);
+    status_write_text(to, STATUS_ENDPOINTS, etcd->options.endpoints);
     if (grpc_link_is_connected(etcd->link.grpc))
-        buf_append_format(ret, "endpoint: %s\n", grpc_link_address(etcd->link.grpc));
+        status_write_text(to, STATUS_ENDPOINT, grpc_link_address(etcd->link.grpc));
     struct expiry_list list = {.now_s = clock_wall_ns(clock_system()) / NS_PER_S};
     expiry_list_add_tls(&list, grpc_link_validity(etcd->link.grpc), "--cert", "--cacert");
-    expiry_list_write_status(&list, &(struct status_writer){.text = ret});
+    expiry_list_write_status(&list, to);
 }
 
 static void reconnect(struct feeder *feeder)

@@ -8,6 +8,7 @@
 
 #include "cluster/mirror/mirror.h"
 #include "proto/host_report.h"
+#include "proto/status_report.h"
 
 struct uv_loop_s;
 
@@ -45,8 +46,8 @@ struct feeder {
     /* Passes the host's state to the cluster: when it differs from the last one, and after each
      * reconnect. report is copied. May be NULL. */
     void (*report)(struct feeder *feeder, const struct host_report *report);
-    /* Appends lines for "concordfs status", such as the name, group and current address. */
-    void (*describe)(struct feeder *feeder, struct buf *ret);
+    /* Writes fields for "concordfs status", such as the name, group and current address. */
+    void (*describe)(struct feeder *feeder, const struct status_writer *to);
     /* Connects again without a pause, as after mirror_adopt. */
     void (*reconnect)(struct feeder *feeder);
     /* Makes the enrolment final. Until then, close undoes it. May be NULL. */

@@ -274,7 +274,7 @@ static enum feeder_invitation get_invitation(struct feeder *feeder)
     return own->identity.has_new_invitation ? FEEDER_INVITATION_NEW : FEEDER_INVITATION_SETTLED;
 }
 
-static void describe(struct feeder *feeder, struct buf *ret)
+static void describe(struct feeder *feeder, const struct status_writer *to)
 {
     const struct member_feeder *own = own_of(feeder);
     const struct host_identity *identity = &own->identity;
@@ -283,8 +283,10 @@ static void describe(struct feeder *feeder, struct buf *ret)
     char text[MEMBER_KEY_TEXT_SIZE];
     key_of_secret(&identity->key, &id);
     member_key_format(&id, text);
-    buf_append_format(ret, "name: %s\nhost: %s\ngroup: %s\nsource: %s\n", own->name, text,
-                      group_of(identity), address ? address : "none");
+    status_write_text(to, STATUS_NAME, own->name);
+    status_write_text(to, STATUS_HOST, text);
+    status_write_text(to, STATUS_GROUP, group_of(identity));
+    status_write_text(to, STATUS_SOURCE, address ? address : "none");
 }
 
 static void reconnect(struct feeder *feeder)

@@ -9,7 +9,6 @@
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "proto/base/mem.h"
-#include "proto/status.h"
 
 #define OPEN_FILES_WANTED 65536 /* enough for all clients and the reserves */
 #define RECORD_PAUSE_MAX_MS 1000
@@ -282,28 +281,22 @@ const char *member_warning(struct member *member)
 static void write_missing_address(struct member *member, const struct status_writer *to)
 {
     const char *host = member->tcp ? net_uv_missing_host(member->tcp) : NULL;
-    if (!host)
-        return;
-    char *text = mem_xformat("this host does not have the address \"%s\", so other members cannot connect: bring it back, "
-                             "or restart this member with its new address in --listen", host);
-    status_write_text(to, "no address", text);
-    free(text);
+    if (host)
+        status_write_format(to, STATUS_NO_ADDRESS, "this host does not have the address \"%s\", so other members cannot connect: "
+                            "bring it back, or restart this member with its new address in --listen", host);
 }
 
 static void write_certificate_warning(const struct member *member, const struct status_writer *to)
 {
     const struct tls_validity files = net_tls_validity(member->encrypted);
     if (files.reload_error) {
-        char *text = mem_xformat("the previous certificate is still used, and the next start will "
-                                 "fail unless you correct the new files: %s",
-                                 files.reload_error);
-        status_write_text(to, STATUS_CERTIFICATE, text);
-        free(text);
+        status_write_format(to, STATUS_CERTIFICATE,
+                            "the previous certificate is still used, and the next start will "
+                            "fail unless you correct the new files: %s",
+                            files.reload_error);
     } else if (files.flaw) {
-        char *text =
-            mem_xformat("members with --peer-ca may refuse this one, because %s", files.flaw);
-        status_write_text(to, STATUS_CERTIFICATE, text);
-        free(text);
+        status_write_format(to, STATUS_CERTIFICATE,
+                            "members with --peer-ca may refuse this one, because %s", files.flaw);
     } else if (files.certificate_path && !files.authority_path) {
         status_write_text(to, STATUS_CERTIFICATE,
                           "this member has \"--peer-ca none\", so it requires no certificate from "

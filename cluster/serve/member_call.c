@@ -266,7 +266,7 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
 void member_call_begin(struct node *node, struct socket_member_call *call)
 {
     if (call->request.action == SOCKET_MEMBER_LIST) {
-        list(node, &(struct status_writer){&call->text, call->report});
+        list(node, &(struct status_writer){.text = &call->text, .report = call->report});
         call->done(call, ERR_OK);
         return;
     }

@@ -25,7 +25,7 @@ int locks_error(const struct fs_op *op);
 /* How many are held; for .fs/status. */
 size_t locks_count(const struct fs *fs);
 /* Writes a line if lost locks make the mount refuse all changes. It names the files and holders
- * that the user uid may know. */
-void locks_write_status(struct fs *fs, uid_t uid, const struct status_writer *to);
+ * that the reader may know. */
+void locks_write_status(struct fs *fs, const struct status_writer *to);
 
 #endif

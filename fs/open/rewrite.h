@@ -42,7 +42,7 @@ int64_t rewrite_ms_until_long(const struct image *image);
 /* Logs a long rewrite, once. */
 void rewrite_report(struct image *image);
 /* Writes the line "rewrites", if there are long ones. It names those that the user may know of. */
-void rewrites_write_status(struct fs *fs, uid_t uid, const struct status_writer *to);
+void rewrites_write_status(struct fs *fs, const struct status_writer *to);
 /* Returns the rewrite that sync(1) saves, which a local disk would have in the file of op: the
  * newest one, long or not, unless this host has saved the file meanwhile. NULL:
  * there is none, or the caller may not write to the file. */

@@ -45,21 +45,15 @@ static void write_status(void *context, const struct status_writer *to)
     struct backup_mount *self = self_of(context);
     struct kv_status status;
     kv_status_get(&self->archive.kv, &status);
-    status_write_text(to, "version", PACKAGE_VERSION);
-    status_write_text(to, "role", STATUS_ROLE_BACKUP);
-    status_write_text(to, "file", self->file);
-    status_write_text(to, "data", self->folder.path);
+    status_write_text(to, STATUS_VERSION, PACKAGE_VERSION);
+    status_write_text(to, STATUS_ROLE, STATUS_ROLE_BACKUP);
+    status_write_text(to, STATUS_FILE, self->file);
+    status_write_text(to, STATUS_DATA, self->folder.path);
     if (status.is_guarded)
         status_write_text(to, STATUS_CLIENT_KEYS, "private");
-    status_write_number(to, "revision", (uint64_t)status.revision);
-    status_write_number(to, "compacted", (uint64_t)status.compact_revision);
-    status_write_number(to, "keys", status.key_count);
-}
-
-static void append_status(struct mount *mount, uid_t uid, struct buf *ret)
-{
-    (void)uid;
-    write_status(mount, &(struct status_writer){.text = ret});
+    status_write_number(to, STATUS_REVISION, (uint64_t)status.revision);
+    status_write_number(to, STATUS_COMPACTED, (uint64_t)status.compact_revision);
+    status_write_number(to, STATUS_KEYS, status.key_count);
 }
 
 static enum err_code refuse_action(void *context, const struct socket_mount *request,
@@ -289,7 +283,7 @@ static int start(struct backup_mount *self, const struct backup_mount_arguments 
 int backup_mount_start(const struct backup_mount_arguments *arguments)
 {
     static const struct mount_owner owner = {
-        .stopped = on_stopped, .status = append_status, .is_backup = true};
+        .stopped = on_stopped, .status = write_status, .is_backup = true};
     struct backup_mount self = {
         .mount = {.owner = &owner,
                   .options = &self.options,

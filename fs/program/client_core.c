@@ -46,8 +46,7 @@ static void fail(const struct client_core *self, const struct err *why)
 
 /* ---- status and socket ---- */
 
-void client_core_write_status(const struct client_core *self, bool shows_output,
-                              const struct status_writer *to)
+void client_core_write_status(const struct client_core *self, const struct status_writer *to)
 {
     const struct host *host = &self->host;
     const struct gate_state state = host_gate_state(host);
@@ -59,8 +58,7 @@ void client_core_write_status(const struct client_core *self, bool shows_output,
                                          .feeder = host->feeder,
                                          .hook = self->output->hook(self->output),
                                          .refusal = host->refusal.code ? host->refusal.text : NULL,
-                                         .ignores_invitation = host_ignores_invitation(host),
-                                         .shows_output = shows_output};
+                                         .ignores_invitation = host_ignores_invitation(host)};
     client_status_write(to, &status);
 }
 

@@ -85,9 +85,7 @@ enum err_code client_core_choose_prefix(struct client_core *self, struct bytes c
 /* Makes the enrolment and the options final, when the copy is about to be used. */
 void client_core_commit(struct client_core *self);
 
-/* shows_output is as in client_status. */
-void client_core_write_status(const struct client_core *self, bool shows_output,
-                              const struct status_writer *to);
+void client_core_write_status(const struct client_core *self, const struct status_writer *to);
 /* Performs SOCKET_MOUNT_ADOPT. */
 enum err_code client_core_adopt(struct client_core *self, struct buf *ret,
                                 struct err *err) MUST_USE;

@@ -37,16 +37,9 @@ static void fail(void *context, const struct err *why)
 
 /* ---- status and socket ---- */
 
-/* Only root and the daemon's user can use the socket. */
 static void write_status(void *context, const struct status_writer *to)
 {
-    client_core_write_status(&self_of(context)->core, true, to);
-}
-
-static void append_status(struct mount *mount, uid_t uid, struct buf *ret)
-{
-    client_core_write_status(&self_of(mount)->core, uid == 0 || uid == geteuid(),
-                             &(struct status_writer){.text = ret});
+    client_core_write_status(&self_of(context)->core, to);
 }
 
 static enum err_code act(void *context, const struct socket_mount *request, struct buf *ret,
@@ -262,7 +255,7 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
 {
     static const struct mount_owner owner = {.stopped = on_stopped,
                                              .hook_changed = on_hook_changed,
-                                             .status = append_status,
+                                             .status = write_status,
                                              .retry = retry_check,
                                              .always_reports = true};
     static const struct client_owner core_owner = {.is_idle = is_idle,

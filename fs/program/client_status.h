@@ -24,7 +24,6 @@ struct client_status {
     struct hook *hook;
     const char *refusal; /* why the source does not accept this host */
     bool ignores_invitation;
-    bool shows_output; /* of a failed command, which may quote any file */
 };
 
 void client_status_write(const struct status_writer *to, const struct client_status *status);

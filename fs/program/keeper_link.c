@@ -5,7 +5,6 @@
 
 #include "fs/program/mount_note.h"
 #include "fs/restart/restart.h"
-#include "proto/status.h"
 
 #define NEEDS_REMOUNT "a crash needs a remount"
 
@@ -121,7 +120,7 @@ const char *keeper_link_why_no_restart(const struct mount *mount)
     if (mount->options->restart != MOUNT_RESTART_ON)
         return "off";
     if (!keeper_link_is_open(mount))
-        return STATUS_KEEPER_LOST "; " NEEDS_REMOUNT;
+        return "off, because the keeper has ended; " NEEDS_REMOUNT;
     if (!kernel_can_resend(mount->kernel))
         return "off, because requests cannot be resent; " NEEDS_REMOUNT;
     if (mount->is_serving && !mount->is_stopping && !restart_is_kept(mount->fs))

@@ -101,18 +101,17 @@ static void say_for_fs(struct fs_loop *loop, enum log_level level, const char *l
     mount_say(mount_of(loop), level, line);
 }
 
-static void write_status(struct fs_loop *loop, uid_t uid, struct buf *ret)
+static void write_status(struct fs_loop *loop, const struct status_writer *to)
 {
-    mount_of(loop)->owner->status(mount_of(loop), uid, ret);
+    mount_of(loop)->owner->status(mount_of(loop), to);
 }
 
-static void write_more_status(struct fs_loop *loop, uid_t uid, struct buf *ret)
+static void write_more_status(struct fs_loop *loop, const struct status_writer *to)
 {
     struct mount *mount = mount_of(loop);
-    const struct status_writer to = {.text = ret};
     if (mount->owner->more_status)
-        mount->owner->more_status(mount, &to);
-    mount_write_status_for(mount, uid, &to);
+        mount->owner->more_status(mount, to);
+    mount_write_status(mount, to);
 }
 
 /* ---- waiting for the notifier ---- */

@@ -22,7 +22,6 @@
 #include "fs/program/mount_options.h"
 #include "fs/program/mount_upgrade.h"
 #include "fs/program/request_timeout.h"
-#include "proto/status_report.h"
 
 /* Follows "shared mappings: " in the status and in the log. */
 #define MOUNT_NO_SHARED_MAPS "no (they need Linux 6.6; see \"Kernels\" in concordfs(7))"
@@ -34,8 +33,8 @@ struct mount_owner {
     void (*stopped)(struct mount *mount);
     /* The status of --on-change, or mount_problem, has changed. */
     void (*hook_changed)(struct mount *mount);
-    /* Appends the first part of .fs/status for a user. NULL: the status of the kv. */
-    void (*status)(struct mount *mount, uid_t uid, struct buf *ret);
+    /* Writes the first part of .fs/status; context is the mount. NULL: the status of the kv. */
+    void (*status)(void *context, const struct status_writer *to);
     /* Adds lines after that part. May be NULL. */
     void (*more_status)(struct mount *mount, const struct status_writer *to);
     /* Returns true while it is handing its leadership over, before an upgrade. May be NULL. */
@@ -143,8 +142,6 @@ enum err_code mount_act(void *context, const struct socket_mount *request, struc
                         struct err *err) MUST_USE;
 /* Writes the lines about restarts. */
 void mount_write_status(void *context, const struct status_writer *to);
-/* The same, as far as that user may know it. */
-void mount_write_status_for(const struct mount *mount, uid_t uid, const struct status_writer *to);
 /* Notes that a successor has come nearer to serving, which gives it another HANDOVER_PATIENCE_S.
  * After that long without progress it is ended, so that the programs that use the mount get errors
  * and do not hang. Does nothing in a first daemon, or once the mount serves or stops. */

@@ -10,7 +10,6 @@
 #include "cluster/platform/running_syncs.h"
 #include "fs/program/remembered.h"
 #include "proto/base/mem.h"
-#include "proto/status.h"
 
 #define POLL_MS 250
 #define ONCE_TIMEOUT_MS 30000 /* the time that Kubernetes gives a pod to stop */
@@ -33,29 +32,23 @@ static bool is_held_elsewhere(const struct sync_target *target)
     return is_same_task && !is_visible;
 }
 
-static bool has_line(struct bytes status, const char *name, const char *value)
-{
-    return bytes_equal(status_find(status, name), bytes_of_text(value));
-}
-
 /* Returns why the holder does not do the work of --once, or NULL. */
 static const char *find_obstacle(const struct mount_options *options,
                                  const struct sync_target *target)
 {
     struct client client = {0};
-    struct socket_response response;
+    const struct status_report *status;
     struct err err;
     char *id = sync_target_directory_id(target);
     const char *obstacle = NULL;
     if (!remembered_has_options(target->data_path, options) || sync_target_changes_paths(target))
         obstacle = "has other options";
     else if (client_open(&client, target->data_path, &err) != ERR_OK ||
-             client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response,
-                         &err) != ERR_OK)
+             client_read_status(&client, &status, &err) != ERR_OK)
         obstacle = "cannot be reached";
-    else if (!has_line(response.status, STATUS_SYNCED_ID, id))
+    else if (!status_report_has_text(status, STATUS_DIRECTORY_ID, id))
         obstacle = "may write to another volume";
-    else if (!has_line(response.status, STATUS_UP_TO_DATE, "yes"))
+    else if (!status_report_number(status, STATUS_UP_TO_DATE))
         obstacle = "has not installed the newest files";
     client_close(&client);
     free(id);

@@ -80,7 +80,7 @@ static void write_status(void *context, const struct status_writer *to)
 {
     const struct sync_client *self = context;
     const struct engine_state state = sync_output_state(&self->sync);
-    client_core_write_status(&self->core, true, to);
+    client_core_write_status(&self->core, to);
     const struct gate_state gate = host_gate_state(&self->core.host);
     client_status_write_sync(to, self->target, &gate, &state);
 }

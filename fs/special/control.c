@@ -49,22 +49,23 @@ static void status_text(struct fs *fs, uid_t uid, struct buf *ret)
 {
     static const char *const reads[] = {
         [FS_READS_STRICT] = "strict", [FS_READS_LOCAL] = "local", [FS_READS_LEASE] = "lease"};
+    const struct status_writer to = {.text = ret, .uid = uid};
     struct kv_status status;
     kv_status_get(fs->kv, &status);
     if (fs->loop->status)
-        fs->loop->status(fs->loop, uid, ret);
+        fs->loop->status(fs->loop, &to);
     else
-        status_format(ret, &status, fs->options.data_path ? anchor_show(fs->options.data_path).text : NULL);
-    buf_append_format(ret, "mount: %s, reads %s, prefix \"%s\"\n", fs->options.mountpoint,
-                      reads[fs->options.reads], fs->options.prefix);
-    buf_append_format(ret, "requests: %" PRIu64 ", %" PRIu64 " of them refused, %" PRIu32
-                      " in flight\n", fs->requests, fs->errors, fs->op_count);
-    buf_append_format(ret, "nodes: %" PRIu32 "\n", fs->nodes.ids.count);
-    status_format_conflicts(ret, conflicts_count(fs));
+        status_write(&to, &status, fs->options.data_path ? anchor_show(fs->options.data_path).text : NULL);
+    status_write_format(&to, STATUS_MOUNT, "%s, reads %s, prefix \"%s\"", fs->options.mountpoint,
+                        reads[fs->options.reads], fs->options.prefix);
+    status_write_format(&to, STATUS_REQUESTS, "%" PRIu64 ", %" PRIu64 " of them refused, %" PRIu32
+                        " in flight", fs->requests, fs->errors, fs->op_count);
+    status_write_format(&to, STATUS_NODES, "%" PRIu32, fs->nodes.ids.count);
+    status_write_conflicts(&to, conflicts_count(fs));
     if (conflicts_evicted(fs))
-        buf_append_format(ret, "dropped: %" PRIu64 " conflicts, for newer ones\n", conflicts_evicted(fs));
+        status_write_format(&to, STATUS_DROPPED, "%" PRIu64 " conflicts, for newer ones", conflicts_evicted(fs));
     if (fs->loop->more_status)
-        fs->loop->more_status(fs->loop, uid, ret);
+        fs->loop->more_status(fs->loop, &to);
 }
 
 static void revision_text(struct fs *fs, uid_t uid, struct buf *ret)

@@ -11,7 +11,6 @@
 #define FS_TREE_UNFINISHED_H
 
 #include "fs/tree/fs.h"
-#include "proto/status.h"
 
 #define UNFINISHED_LONG_MS 10000
 
@@ -31,6 +30,6 @@ bool unfinished_is_listed(const struct fs *fs, struct bytes key);
 
 /* Writes the line "unfinished", if there are such files. Only root and the mount's user get their
  * names. */
-void unfinished_write_status(const struct fs *fs, uid_t uid, const struct status_writer *to);
+void unfinished_write_status(const struct fs *fs, const struct status_writer *to);
 
 #endif

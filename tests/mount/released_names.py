@@ -35,8 +35,6 @@ IN_SOURCES = [
     ("json get kvs[].{}", "cluster/command/cmd_print.c", r'print_\w+_field\("(\w+)"'),
     ("json publish {}", "cluster/command/fleet/publish_wait.c", r'wait_and_print\([^"()]+"(\w+)"'),
     ("json rollout {}", "cluster/command/fleet/cmd_rollout.c", r'add_files\([^"()]+"(\w+)"'),
-    ("json status {}", "cluster/mirror/*_feeder.c", r'(?:\(ret, "|\\n)(\w+): '),
-    ("json status {}", "proto/host_report_pb.c", r'\[HOOK_\w+\] = "--([a-z-]+)"'),
     ("key .concordfs-sync {}", "proto/sync_rules.c", r'(?:strcmp\(word,|_WORD) "([a-z]+=?)"'),
     ("key NAME.conf {}", "contrib/debian/*.service", r"\$\{?([A-Z_]+)"),
     ("metric concordfs_expiry_timestamp_seconds label kind={}", "cluster/fleet/expiry_list.c",
@@ -331,12 +329,9 @@ def emitted_fields() -> Iterator[str]:
 
 
 def status_fields() -> Iterator[str]:
-    """Members, client mounts, sync clients and mounted backups have one scope, because they share code."""
-    text = "".join(code(path) for path in sources("struct status_writer"))
-    writers = "|".join(re.findall(r"(\w+)\(const struct status_writer \*to,\s+const char \*name", text))
-    names = re.findall(r'\[KV_NOTICE_\w+\] = "(.+?)"', text)
-    for call in re.finditer(rf"\b(?:{writers}|status_report_add_number)\(", text):
-        names += re.findall(r'"(.+?)"', arguments_at(text, call.end())[1])
+    """Members, client mounts, sync clients and mounted backups have one scope, because they share the table."""
+    table = code(SRCDIR / "proto/status_table.h")
+    names = re.findall(r'X\(\w+, +"([^"]*[^ "])", +(?:TEXT|NUMBER|FLAG),', table) + re.findall(r'\.array = "(\w+)"', table)
     return (f"json status {name.replace(' ', '_')}" for name in names)
 
 

@@ -4,27 +4,22 @@
 
 #include "cluster/command/fleet/publish_upload.h"
 #include "mvcc/history/plan.h"
-#include "proto/status_report.h"
 
-/* Returns the number of that name in report, which may be NULL, or else unknown. */
-static uint64_t number_of(const struct status_report *report, const char *name, uint64_t unknown)
+static uint64_t number_of(const struct status_report *report, enum status_key key, uint64_t unknown)
 {
-    for (const struct status_field *field = report ? report->fields : NULL; field;
-         field = field->next)
-        if (bytes_equal(field->name, bytes_of_text(name)))
-            return field->number;
-    return unknown;
+    const struct status_field *field = status_report_find(report, key);
+    return field ? field->number : unknown;
 }
 
 static enum err_code check_settings(const struct publish_plan *plan,
                                     const struct publish_size *size,
                                     const struct status_report *report, struct err *err)
 {
-    uint64_t file_size_max = number_of(report, "max_file_size", FILE_SIZE_LIMIT);
+    uint64_t file_size_max = number_of(report, STATUS_MAX_FILE_SIZE, FILE_SIZE_LIMIT);
     /* The checks of the store are reused here. They need only these fields. */
     struct history_source limits = {
-        .settings = {.rename_keys_max = number_of(report, "rename_keys", UINT64_MAX),
-                     .rename_bytes_max = number_of(report, "rename_bytes", UINT64_MAX)},
+        .settings = {.rename_keys_max = number_of(report, STATUS_RENAME_KEYS, UINT64_MAX),
+                     .rename_bytes_max = number_of(report, STATUS_RENAME_BYTES, UINT64_MAX)},
         .err = err};
     if (size->largest && size->largest->after.size > file_size_max)
         return err_set(err, ERR_TOO_BIG,
@@ -42,18 +37,18 @@ static enum err_code check_settings(const struct publish_plan *plan,
  * which quota_used + quota_room exceeds the quota. */
 static uint64_t disk_room(const struct status_report *report, uint64_t quota_room)
 {
-    if (!number_of(report, "disk_total", 0))
+    if (!number_of(report, STATUS_DISK_TOTAL, 0))
         return UINT64_MAX;
-    uint64_t limit = number_of(report, "quota_limit", 0);
-    uint64_t reach = number_of(report, "quota_used", 0) + quota_room;
-    return number_of(report, "disk_free", 0) + (reach > limit ? reach - limit : 0);
+    uint64_t limit = number_of(report, STATUS_QUOTA_LIMIT, 0);
+    uint64_t reach = number_of(report, STATUS_QUOTA_USED, 0) + quota_room;
+    return number_of(report, STATUS_DISK_FREE, 0) + (reach > limit ? reach - limit : 0);
 }
 
 static enum err_code check_space(const struct publish_size *size,
                                  const struct status_report *report, struct err *err)
 {
-    uint64_t in_quota =
-        number_of(report, "quota_available", number_of(report, "quota_limit", UINT64_MAX));
+    uint64_t in_quota = number_of(report, STATUS_QUOTA_AVAILABLE,
+                                  number_of(report, STATUS_QUOTA_LIMIT, UINT64_MAX));
     uint64_t on_disk = disk_room(report, in_quota);
     /* Less than SPACE_LOW of free space raises an alarm. An upload of several entries would then be
      * refused before its end, so it cannot use that space. */
@@ -69,11 +64,10 @@ static enum err_code check_space(const struct publish_size *size,
 
 enum err_code publish_limits_check(const struct publish_plan *plan, struct err *err)
 {
-    struct socket_response response;
-    struct socket_request request = {.kind = SOCKET_STATUS};
+    const struct status_report *status;
     struct publish_size size = publish_upload_measure(plan);
-    enum err_code code = client_call(plan->client, &request, &response, err);
+    enum err_code code = client_read_status(plan->client, &status, err);
     if (!code)
-        code = check_settings(plan, &size, response.report, err);
-    return code ? code : check_space(&size, response.report, err);
+        code = check_settings(plan, &size, status, err);
+    return code ? code : check_space(&size, status, err);
 }

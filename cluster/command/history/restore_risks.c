@@ -13,7 +13,6 @@
 #include "proto/base/mem.h"
 #include "proto/companion.h"
 #include "proto/quota_room.h"
-#include "proto/status_report.h"
 
 struct risks {
     struct invocation *invocation;
@@ -167,24 +166,19 @@ static void check_quota(struct risks *risks)
 /* Sets *ret_is_alone if the cluster has one member, whose mount publishes no locks. */
 static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
 {
-    struct socket_response response;
-    struct socket_request request = {.kind = SOCKET_STATUS};
-    enum err_code code = client_call(&risks->invocation->client, &request, &response, risks->err);
-    if (code != ERR_OK || !response.report)
+    const struct status_report *status;
+    enum err_code code = client_read_status(&risks->invocation->client, &status, risks->err);
+    if (code != ERR_OK)
         return code;
-    for (const struct status_field *field = response.report->fields; field; field = field->next) {
-        if (bytes_equal(field->name, BYTES_LITERAL("quota_used")))
-            risks->quota_used = field->number;
-        if (bytes_equal(field->name, BYTES_LITERAL("quota_limit")))
-            risks->quota_limit = field->number;
-        if (bytes_equal(field->name, BYTES_LITERAL("quota_available")))
-            risks->quota_available = field->number;
-    }
+    risks->quota_used = status_report_number(status, STATUS_QUOTA_USED);
+    risks->quota_limit = status_report_number(status, STATUS_QUOTA_LIMIT);
+    risks->quota_available = status_report_number(status, STATUS_QUOTA_AVAILABLE);
     if (risks->invocation->client.publisher)
         return ERR_OK; /* it has no mount to ask */
-    request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
     code = client_call(&risks->invocation->client, &request, &response, risks->err);
-    if (code == ERR_OK && response.report)
+    if (code == ERR_OK)
         *ret_is_alone = response.report->members == response.report->last_member;
     return code;
 }

@@ -45,7 +45,7 @@ static size_t check_state(struct summary *summary, const struct survey *survey,
     if (affected > NAMES_MAX)
         buf_append_format(&names, " and %zu more", affected - NAMES_MAX);
     if (affected && state->problem)
-        summary_add_problem(summary, SUMMARY_WARNING, "%s %s.", state->problem,
+        summary_add_problem(summary, SEVERITY_WARNING, "%s %s.", state->problem,
                             summary_string(summary, buf_bytes(&names)));
     buf_release(&names);
     return count;
@@ -86,11 +86,11 @@ static void add_rollout(struct summary *summary, const struct survey *survey,
     if (phase != ROLLOUT_PHASE_CONFIRMED && phase != ROLLOUT_PHASE_ENDED)
         summary_add_fact(summary, "Rollout", "%s: %s", folder, rollout_phase_name(phase));
     if (has_failed(view, survey->polled))
-        summary_add_problem(summary, SUMMARY_WARNING, "A rollout of %s has failed.", folder);
+        summary_add_problem(summary, SEVERITY_WARNING, "A rollout of %s has failed.", folder);
     advice_read(survey->client, NULL, view, survey, &advice);
     for (size_t i = 0; i < advice.count; i++)
         if (advice.notes[i].level >= ADVICE_BLOCKING)
-            summary_add_problem(summary, SUMMARY_WARNING, "Rollouts of %s: %s.", folder,
+            summary_add_problem(summary, SEVERITY_WARNING, "Rollouts of %s: %s.", folder,
                                 advice.notes[i].reason);
     rollout_advice_release(&advice);
     if (summary->problem_count > earlier_problems)
@@ -111,7 +111,7 @@ void summary_read_hosts(struct summary *summary, struct client *client)
         for (size_t i = 0; i < survey->rollouts.count; i++)
             add_rollout(summary, survey, &survey->rollouts.views[i]);
     } else if (code != ERR_NOT_CAPABLE && code != ERR_DENIED) {
-        summary_add_problem(summary, SUMMARY_WARNING, "Cannot list the hosts: %s", err.text);
+        summary_add_problem(summary, SEVERITY_WARNING, "Cannot list the hosts: %s", err.text);
     }
     survey_free(survey);
 }

@@ -22,22 +22,10 @@ const char *summary_string(const struct summary *summary, struct bytes text)
     return arena_text(summary->status->arena, text);
 }
 
-const char *summary_line(const struct summary *summary, const char *name)
-{
-    struct bytes value = status_find(summary->text, name);
-    return value.size ? summary_string(summary, value) : NULL;
-}
-
-uint64_t summary_number(const struct summary *summary, const char *name)
-{
-    const struct status_field *field = status_report_find(summary->status, name);
-    return field ? field->number : 0;
-}
-
 /* The mount counts them, too; but only the member has answered. */
-void summary_add_conflicts(const struct status_writer *status, struct bytes data)
+void summary_add_conflicts(const struct status_writer *status, const char *data)
 {
-    char *path = mem_xformat("%.*s/conflicts", (int)data.size, (const char *)data.data);
+    char *path = mem_xformat("%s/conflicts", data);
     size_t count = 0;
     DIR *dir = opendir(path);
     for (const struct dirent *entry; dir && (entry = readdir(dir)) != NULL;)
@@ -62,7 +50,7 @@ static void append_paragraph(const char *color, const char *label, const char *t
 
 static void append_problem(const struct summary_problem *problem, struct buf *ret)
 {
-    bool is_error = problem->level == SUMMARY_ERROR;
+    bool is_error = problem->level == SEVERITY_ERROR;
     append_paragraph(is_error ? COLOR_RED : COLOR_YELLOW, is_error ? "Error" : "Warning",
                      problem->text, ret);
     if (!problem->command || problem->is_remedy_in_text)
@@ -83,14 +71,14 @@ void summary_add_fact(struct summary *summary, const char *label, const char *fo
     free(text);
 }
 
-void summary_add_problem(struct summary *summary, enum summary_level level, const char *format, ...)
+void summary_add_problem(struct summary *summary, enum severity level, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
     char *text = mem_xvformat(format, arguments);
     va_end(arguments);
     struct summary_problem **link = &summary->problems;
-    while (*link && (*link)->level <= level)
+    while (*link && (*link)->level >= level)
         link = &(*link)->next;
     struct summary_problem *problem = ARENA_NEW(summary->status->arena, struct summary_problem);
     *problem = (struct summary_problem){
@@ -125,7 +113,7 @@ void summary_repeat_remedy(struct summary *summary, const char *advice, const ch
  * even if the user has named the mount, because "recover" runs after the mount has ended. */
 static void set_server_option(struct summary *summary, const struct remote_options *where)
 {
-    const char *data = where->data ? summary_line(summary, "data") : NULL;
+    const char *data = where->data ? status_report_text(summary->status, STATUS_DATA) : NULL;
     if (!where->endpoints && !data)
         return;
     terminal_shell_word(where->endpoints ? "--endpoints" : "--data", &summary->server_option);
@@ -138,23 +126,23 @@ static bool gather(struct summary *summary, struct client *client,
 {
     struct health_verdict verdict;
     struct err err = {0};
-    bool is_member = !status_is_of_client(summary->text) && !status_is_of_backup(summary->text);
+    bool is_member = status_is_of_member(summary->status);
     set_server_option(summary, where);
     if (is_member && member_table_read(client, summary->status, summary->status->arena,
                                        &summary->members, &err) != ERR_OK)
-        summary_add_problem(summary, SUMMARY_WARNING, "Cannot list the members: %s", err.text);
+        summary_add_problem(summary, SEVERITY_WARNING, "Cannot list the members: %s", err.text);
     summary_find_facts(summary);
     summary_find_problems(summary);
     /* A status alone does not prove that reads work, and the verdict must be that of "health". */
     const struct health_demands demands = {.timeout_ms = HEALTH_TIMEOUT_MS,
                                            .age_max_ms = HEALTH_AGE_MAX_MS};
     if (health_check(where, &demands, &verdict, &err) != ERR_OK) {
-        summary_add_problem(summary, SUMMARY_ERROR, "%s", err.text);
+        summary_add_problem(summary, SEVERITY_ERROR, "%s", err.text);
         return false;
     }
-    bool has_error = summary->problems && summary->problems->level == SUMMARY_ERROR;
+    bool has_error = summary->problems && summary->problems->level == SEVERITY_ERROR;
     if (!verdict.is_healthy && !has_error)
-        summary_add_problem(summary, SUMMARY_ERROR, "The health check fails: %s", verdict.reason);
+        summary_add_problem(summary, SEVERITY_ERROR, "The health check fails: %s", verdict.reason);
     if (verdict.is_healthy && summary->members)
         summary_read_hosts(summary, client);
     buf_release(&verdict.fields);
@@ -184,12 +172,11 @@ static size_t count_lines(struct bytes text)
     return count;
 }
 
-const struct summary_problem *summary_list_problems(const struct status_writer *status,
+const struct summary_problem *summary_list_problems(const struct status_report *status,
                                                     const struct status_member *members,
                                                     const char *data)
 {
-    struct summary summary = {
-        .text = buf_bytes(status->text), .status = status->report, .members = members};
+    struct summary summary = {.status = status, .members = members};
     terminal_shell_word("--data", &summary.server_option);
     terminal_shell_word(data, &summary.server_option);
     summary_find_problems(&summary);
@@ -200,13 +187,14 @@ const struct summary_problem *summary_list_problems(const struct status_writer *
 void summary_print(struct client *client, const struct remote_options *where,
                    const struct status_writer *status, bool is_long)
 {
-    struct summary summary = {.text = buf_bytes(status->text), .status = status->report};
+    struct summary summary = {.status = status->report};
+    struct bytes text = buf_bytes(status->text);
     struct buf output = {0};
     bool is_healthy = gather(&summary, client, where);
     format_summary(&summary, is_healthy, &output);
-    size_t rows = count_lines(buf_bytes(&output)) + count_lines(summary.text);
+    size_t rows = count_lines(buf_bytes(&output)) + count_lines(text);
     if (is_long || rows < style_screen_of(STDOUT_FILENO).rows)
-        terminal_escape(summary.text, TERMINAL_TEXT, &output);
+        terminal_escape(text, TERMINAL_TEXT, &output);
     else
         buf_append_format(&output, "Add --long to see all values.\n");
     (void)fwrite(output.data, 1, output.size, stdout);

@@ -8,31 +8,28 @@
 #define CLUSTER_COMMAND_SUMMARY_SUMMARY_H
 
 #include "cluster/client/client.h"
-#include "proto/status_report.h"
-
-enum summary_level { SUMMARY_ERROR, SUMMARY_WARNING };
 
 /* Its texts are not escaped. */
 struct summary_problem {
     struct summary_problem *next;
-    enum summary_level level;
+    enum severity level;
     const char *text;
     const char *advice, *command; /* the remedy, or both NULL; advice introduces the command */
     bool is_remedy_in_text;       /* so a terminal leaves it out */
 };
 
 /* Adds the number of conflicts in the member's folder data to its status, which lacks it. */
-void summary_add_conflicts(const struct status_writer *status, struct bytes data);
+void summary_add_conflicts(const struct status_writer *status, const char *data);
 
 /* Returns the problems that summary_print finds in the status of a member and in its members
  * (member_table_read), errors first. It sends no request, so hosts, rollouts and the health check
  * are left out. The commands name the folder data. The result is in the arena of the report. */
-const struct summary_problem *summary_list_problems(const struct status_writer *status,
+const struct summary_problem *summary_list_problems(const struct status_report *status,
                                                     const struct status_member *members,
                                                     const char *data);
 
-/* client is connected to where, and has returned status, whose report has codes (report.h). Unless
- * is_long, the text of status is left out if it would push the verdict off the screen. */
+/* client is connected to where, and has returned status. Unless is_long, the text of status is
+ * left out if it would push the verdict off the screen. */
 void summary_print(struct client *client, const struct remote_options *where,
                    const struct status_writer *status, bool is_long);
 

@@ -5,7 +5,6 @@
 #include "cluster/command/summary/summary.h"
 
 struct summary {
-    struct bytes text; /* of the status */
     const struct status_report *status;
     const struct status_member *members; /* see member_table_read; NULL: unknown */
     struct buf server_option;            /* directs a suggested command to the same server */
@@ -17,14 +16,10 @@ struct summary {
 
 /* Returns a copy of text that lives as long as the status. */
 const char *summary_string(const struct summary *summary, struct bytes text);
-/* Returns the value of a line of the status, or NULL. */
-const char *summary_line(const struct summary *summary, const char *name);
-/* Returns the number or flag of a field, or 0. */
-uint64_t summary_number(const struct summary *summary, const char *name);
 
 void summary_add_fact(struct summary *summary, const char *label, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void summary_add_problem(struct summary *summary, enum summary_level level, const char *format, ...)
+void summary_add_problem(struct summary *summary, enum severity level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Continues the last problem with advice, and a line "concordfs WORDS OPERAND". operand is quoted
  * for a shell, and may be NULL. */

@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include "cluster/command/history/reader.h"
-#include "proto/status.h"
 
 /* Returns true if the mode has bit, or by_default without a stored mode. Any access ACL counts as a
  * restriction. */
@@ -19,13 +18,12 @@ static bool allows(const struct meta *meta, unsigned bit, bool by_default)
  * everything without a mode counts as private. */
 static enum err_code learn_default(struct privacy *privacy, struct err *err)
 {
-    struct socket_response response = {0};
-    enum err_code code = client_call(
-        privacy->client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
+    const struct status_report *status;
+    enum err_code code = client_read_status(privacy->client, &status, err);
     privacy->is_known = true;
-    privacy->has_private_keys = code || status_find(response.status, STATUS_CLIENT_KEYS).size ||
-                                status_find(response.status, STATUS_FMASK).size;
-    privacy->has_private_folders = code || status_find(response.status, STATUS_DMASK).size;
+    privacy->has_private_keys = code || status_report_find(status, STATUS_CLIENT_KEYS) ||
+                                status_report_find(status, STATUS_FMASK);
+    privacy->has_private_folders = code || status_report_find(status, STATUS_DMASK);
     return code;
 }
 

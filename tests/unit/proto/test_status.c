@@ -14,7 +14,7 @@ static struct kv_status sample(void)
 static char *format(const struct kv_status *status, const char *folder)
 {
     struct buf buf = {0};
-    status_format(&buf, status, folder);
+    status_write(&(struct status_writer){.text = &buf}, status, folder);
     char *text = bytes_to_text(buf_bytes(&buf));
     buf_release(&buf);
     return text;
@@ -132,7 +132,7 @@ static void test_the_missing_are_named(void **state)
     free(text);
     status.leader_id = 8;
     text = format(&status, NULL);
-    assert_line(text, "missing", "");
+    assert_line(text, "missing", "b, heard 12 s ago; 0000000000000009, never heard");
     free(text);
     status.leader_id = 0;
     status.has_quorum = false;

@@ -40,13 +40,9 @@ interface Member {
   heardMs: number | null;
 }
 
-/** enum status_problem */
-type ProblemCode = "disk_full" | "quota_full" | "client_alarm" | "no_space" | "store_damaged" | "history_quota" |
-  "history_disk" | "keeper_lost" | null;
-
 interface Status {
   /** Those of "concordfs status"; a name may be repeated. */
-  fields: [string, string | number | boolean | null, ProblemCode][];
+  fields: [string, string | number | boolean | null][];
   members: Member[];
   /** Those of "concordfs status", without hosts and rollouts. Urgent ones are first. */
   problems: Problem[];

@@ -295,7 +295,7 @@ static void other_takes_turn(struct sim_mount *mount, const struct sim_file *fil
 static bool status_has(struct sim_mount *mount, uid_t uid, const char *text)
 {
     struct buf status = {0};
-    locks_write_status(mount->fs, uid, &(struct status_writer){.text = &status});
+    locks_write_status(mount->fs, &(struct status_writer){.text = &status, .uid = uid});
     buf_append_u8(&status, 0);
     bool has = strstr((const char *)status.data, text) != NULL;
     buf_release(&status);

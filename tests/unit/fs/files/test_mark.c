@@ -18,7 +18,7 @@ static struct sim_file create(struct sim_mount *mount, int flags, const char *te
 static bool status_has(struct sim_mount *mount, uid_t uid, const char *wanted)
 {
     struct buf text = {0};
-    unfinished_write_status(mount->fs, uid, &(struct status_writer){.text = &text});
+    unfinished_write_status(mount->fs, &(struct status_writer){.text = &text, .uid = uid});
     bool has = text.size && memmem(text.data, text.size, wanted, strlen(wanted));
     buf_release(&text);
     return has;

@@ -220,7 +220,7 @@ static void only_the_writing_descriptor_has_the_size_of_the_rewrite(void **state
 static bool status_has(struct sim_mount *mount, uid_t uid, const char *wanted)
 {
     struct buf text = {0};
-    rewrites_write_status(mount->fs, uid, &(struct status_writer){.text = &text});
+    rewrites_write_status(mount->fs, &(struct status_writer){.text = &text, .uid = uid});
     bool has = text.size && memmem(text.data, text.size, wanted, strlen(wanted));
     buf_release(&text);
     return has;
