@@ -511,7 +511,7 @@ static void file_of_directory(const struct layout *layout, struct bytes director
     ret->name_count = name->name_count;
     struct stat *attr = &ret->attr;
     attr->st_mode = S_IFDIR;
-    attr->st_nlink = layout->has_names ? 2 + name->directory_count : 1;
+    attr->st_nlink = 2 + name->directory_count;
     attr->st_size = DIRECTORY_SIZE;
     set_owner(layout, meta, META_DIRECTORY, attr);
     attr->st_blocks = 0;

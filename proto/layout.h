@@ -88,7 +88,6 @@ struct layout {                                 /* what attributes are made of b
     mode_t file_mode, directory_mode;           /* defaults of files and directories without a record */
     struct layout_owner owner;
     kv_time start;                              /* of a root that nothing ever changed */
-    bool has_names;                             /* the kv counts names: nlink and mtime are exact */
     bool is_guarded;                            /* clients of the cluster are users with roles: what one of
                                                    them has put is for the daemon's user alone */
 };

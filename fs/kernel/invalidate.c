@@ -367,8 +367,6 @@ static void on_settle(struct kv_observer *observer, void (*settled)(void *contex
 
 void invalidate_start(struct fs *fs)
 {
-    if (!(fs->capabilities & KV_CAN_OBSERVE))
-        return;
     fs->observer = (struct kv_observer){
         .changed = on_changed, .moved = on_moved, .reset = on_reset, .settle = on_settle};
     kv_observe(fs->kv, &fs->observer);

@@ -16,19 +16,18 @@ struct dir_cache {
     unsigned next;
 };
 
-/* Only listings of the live tree are kept, and only if the kv reports its changes. A slot is found
- * by the name after which its chunk begins. That is empty for the first chunk, so a later chunk
- * that follows an empty name would be mistaken for it. */
-static bool can_be_kept(const struct fs *fs, const struct fs_dir *dir,
-                        const struct dir_chunk *chunk)
+/* Only listings of the live tree are kept. A slot is found by the name after which its chunk
+ * begins. That is empty for the first chunk, so a later chunk that follows an empty name would be
+ * mistaken for it. */
+static bool can_be_kept(const struct fs_dir *dir, const struct dir_chunk *chunk)
 {
     return dir->node->kind == NODE_LIVE && dir->beginning.size == 0 &&
-           fs->capabilities & KV_CAN_OBSERVE && (chunk->after.size || dir_chunk_is_first(chunk));
+           (chunk->after.size || dir_chunk_is_first(chunk));
 }
 
 void dir_cache_give(struct fs *fs, const struct fs_dir *dir, struct dir_chunk *chunk)
 {
-    if (!chunk->loaded || chunk->listing.epoch != fs->epoch || !can_be_kept(fs, dir, chunk))
+    if (!chunk->loaded || chunk->listing.epoch != fs->epoch || !can_be_kept(dir, chunk))
         return;
     if (!fs->listings)
         fs->listings = mem_xzalloc(sizeof(*fs->listings));
@@ -44,7 +43,7 @@ void dir_cache_give(struct fs *fs, const struct fs_dir *dir, struct dir_chunk *c
 bool dir_cache_take(struct fs *fs, const struct fs_dir *dir, const struct dir_chunk *chunk,
                     struct dir_listing *ret)
 {
-    for (size_t i = 0; fs->listings && i < SLOTS && can_be_kept(fs, dir, chunk); i++) {
+    for (size_t i = 0; fs->listings && i < SLOTS && can_be_kept(dir, chunk); i++) {
         struct slot *slot = &fs->listings->slots[i];
         if (slot->listing.epoch == fs->epoch &&
             bytes_equal(buf_bytes(&slot->directory), dir->directory) &&

@@ -62,7 +62,6 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     struct fs *fs = mem_xzalloc(sizeof(*fs));
     fs->options = *options;
     fs->kv = kv;
-    fs->capabilities = kv_capabilities(kv);
     fs->loop = loop;
     fs->trace = trace;
     fs->dispatch = op_dispatch;
@@ -78,7 +77,6 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     fs->layout = fs_options_layout(options);
     fs->layout.cluster_id = fs_status(fs)->origin_id;
     fs->layout.start = fs->status.clock;
-    fs->layout.has_names = fs->capabilities & KV_CAN_NAMES;
     unfinished_open(fs);
     if ((code = handles_open(fs, err)) != ERR_OK || (code = locks_open(fs, err)) != ERR_OK) {
         fs_close(fs);

@@ -335,7 +335,7 @@ void stream_open(struct fs_op *op)
     struct fs *fs = op->task.fs;
     struct kv_status status;
     kv_rev revision;
-    if (!(fs->capabilities & KV_CAN_WATCH)) {
+    if (!(kv_capabilities(fs->kv) & KV_CAN_WATCH)) {
         op_answer_errno(op, EOPNOTSUPP);
         return;
     }

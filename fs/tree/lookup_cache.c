@@ -61,7 +61,7 @@ void lookup_cache_add(struct fs *fs, const struct kv_request *request, enum err_
 {
     bool is_missing =
         code == ERR_NOT_FOUND && request->kind == KV_LOOKUP && !request->lookup.revision;
-    if (!(fs->capabilities & KV_CAN_OBSERVE) || (code != ERR_OK && !is_missing))
+    if (code != ERR_OK && !is_missing)
         return;
     if (!fs->lookups)
         fs->lookups = mem_xzalloc(sizeof(*fs->lookups));

@@ -108,7 +108,7 @@ static void cancel(struct kv *kv, struct kv_request *request)
 static unsigned capabilities(struct kv *kv)
 {
     (void)kv;
-    return KV_CAN_NAMES | KV_CAN_TIMES | KV_CAN_SYSTEM | KV_CAN_OBSERVE;
+    return 0;
 }
 
 static void status(struct kv *kv, struct kv_status *ret)

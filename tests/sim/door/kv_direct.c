@@ -294,7 +294,11 @@ static void direct_cancel(struct kv *kv, struct kv_request *request)
     request->state = kv;            /* any mark will do */
 }
 
-static unsigned direct_capabilities(struct kv *kv) { return direct_of(kv)->capabilities; }
+static unsigned direct_capabilities(struct kv *kv)
+{
+    (void)kv;
+    return KV_CAN_RENAME | KV_CAN_WATCH;
+}
 
 static void direct_status(struct kv *kv, struct kv_status *ret)
 {
@@ -387,8 +391,6 @@ enum err_code kv_direct_init_on(struct kv_direct *direct, struct backend *backen
     direct->clock = store_clock(direct->store);
     if (direct->clock < FIRST_CLOCK)
         direct->clock = FIRST_CLOCK;
-    direct->capabilities = KV_CAN_NAMES | KV_CAN_RENAME | KV_CAN_TIMES | KV_CAN_SYSTEM |
-                           KV_CAN_WATCH | KV_CAN_OBSERVE | KV_CAN_LEASE;
     direct->status.has_quorum = direct->status.alone = true;
     return ERR_OK;
 }

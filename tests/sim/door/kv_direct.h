@@ -18,7 +18,6 @@ struct kv_direct {
     struct kv_observer *observer;
     uint64_t index;                     /* of the last entry */
     kv_time clock;                      /* stamp of the last entry; 1 ms further for each */
-    unsigned capabilities;              /* all that a member has; a test may take some away */
     uint64_t writes;                    /* txns that were applied for requests */
     uint64_t requests;                  /* answered ever */
 

@@ -76,7 +76,7 @@ static void add_file(struct walk *walk, struct bytes key, const struct kv_name *
                                name->version,       name->create_time,       name->mod_time,
                                (int64_t)name->size, name->meta_mod_revision, name->meta_mod_time};
     /* A mirror returns the bytes of these small files even if lists are wanted. */
-    bool wants_lists = !(kv_capabilities(walk->kv) & KV_CAN_LEASE) && name->mod_revision % 2;
+    bool wants_lists = !(kv_capabilities(walk->kv) & KV_CAN_RENAME) && name->mod_revision % 2;
     struct kv_request request = {
         .kind = KV_RANGE, .range = {.key = key, .serializable = true, .want_lists = wants_lists}};
     walk->hash = hash_bytes(walk->hash, key);

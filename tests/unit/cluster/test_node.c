@@ -355,7 +355,6 @@ static void a_lease_is_asked_about_and_revoked(void **state)
 {
     struct fixture *fixture = *state;
     struct kv_lease_result lease;
-    assert_true(kv_capabilities(node_kv(fixture->node)) & KV_CAN_LEASE);
     grant_now(fixture, 77, 60);
     put_leased(fixture, "/b", 77);
     put_leased(fixture, "/a", 77);

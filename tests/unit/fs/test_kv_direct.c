@@ -45,7 +45,6 @@ static void leases_from_grant_to_end(void **state)
     struct kv_request request;
     (void)state;
     kv_direct_init(&direct);
-    assert_true(kv_capabilities(&direct.kv) & KV_CAN_LEASE);
     assert_ok(ask(&direct, &request, KV_LEASE_GRANT, (struct kv_lease){.ttl_s = 60}));
     int64_t id = request.leased.id;
     assert_true(id > 0);

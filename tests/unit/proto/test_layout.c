@@ -321,7 +321,7 @@ static void a_path_too_long_is_refused(void **state)
 /* ---- attributes ---- */
 
 static const struct layout layout = {.cluster_id = 5, .uid = 7, .gid = 8, .file_mode = 0644,
-                                     .directory_mode = 0755, .has_names = true};
+                                     .directory_mode = 0755};
 
 static struct bytes encoded(const struct meta *meta, struct arena *arena)
 {
