@@ -73,7 +73,7 @@ EXTRA_DIST += \
 	tests/script/raft/joint_left_by_itself.txt \
 	tests/script/raft/joint_left_by_next_leader.txt \
 	tests/script/raft/learner_votes.txt \
-	tests/script/raft/no_forwarding.txt \
+	tests/script/raft/no_leader.txt \
 	tests/script/raft/one_voter_async.txt \
 	tests/script/raft/paper_5_1_terms.txt \
 	tests/script/raft/paper_5_2_elections.txt \

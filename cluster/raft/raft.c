@@ -341,7 +341,7 @@ static enum err_code step_follower(struct raft *raft, const struct raft_message 
     }
     switch (message->type) {
     case RAFT_MSG_PROP:
-        if (raft->leader == RAFT_NOBODY || raft->config.disable_proposal_forwarding)
+        if (raft->leader == RAFT_NOBODY)
             return ERR_NO_LEADER;
         forward(raft, message);
         break;

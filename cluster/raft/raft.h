@@ -261,7 +261,6 @@ struct raft_config {
     bool check_quorum;
     bool pre_vote;
     enum raft_read_only read_only;      /* LEASE_BASED needs check_quorum */
-    bool disable_proposal_forwarding;
     bool disable_conf_change_validation;
     bool step_down_on_removal;
     /* Answers about votes carry what the voter knows to be committed (commit, and its term in log_term),
@@ -333,8 +332,7 @@ enum err_code raft_campaign(struct raft *raft) MUST_USE;
  * A configuration change that is refused (one is pending, or it does not fit the current state) is
  * replaced in place by an empty normal entry: its proposer sees at apply that it did not happen.
  * Nothing happened ("raft proposal dropped") when:
- * NO_LEADER: there is none, or this member leads but was removed, or it would have to forward and
- *   disable_proposal_forwarding is set.
+ * NO_LEADER: there is none, or this member leads but was removed.
  * BUSY: leadership is being transferred, or the uncommitted tail is at max_uncommitted_size.
  * INVALID: count is 0, or a configuration change that cannot be decoded. */
 enum err_code raft_propose(struct raft *raft, const struct entry *entries, size_t count) MUST_USE;

@@ -162,7 +162,6 @@ static struct raft_config read_config(const struct script_command *command)
         .check_quorum = script_flag(command, "checkquorum"),
         .pre_vote = script_flag(command, "prevote"),
         .read_only = lease ? RAFT_READ_LEASE_BASED : RAFT_READ_SAFE,
-        .disable_proposal_forwarding = script_flag(command, "disable-proposal-forwarding"),
         .disable_conf_change_validation = script_flag(command, "disable-conf-change-validation"),
         .commit_in_votes = script_flag(command, "commit-in-votes"),
         .short_read_index = script_flag(command, "short-read-index"),
