@@ -107,30 +107,6 @@ static bool has_valid_revisions(const struct history_query *query)
     return query->revision_count > 0;
 }
 
-static bool ends_with(struct bytes text, const char *suffix)
-{
-    size_t size = strlen(suffix);
-    return text.size > size && memcmp(text.data + text.size - size, suffix, size) == 0;
-}
-
-bool history_is_swap_file(struct bytes key)
-{
-    static const struct {
-        const char *prefix, *suffix;
-    } patterns[] = {
-        {".", ".swp"},      {".", ".swo"},    {".", ".swn"},
-        {".", ".swx"},      {".", ".swpx"},   /* vim, nano */
-        {".#", ""},         {"#", "#"},       /* Emacs */
-        {".", ".kate-swp"}, {".~lock.", "#"}, /* Kate, LibreOffice */
-    };
-    struct bytes name = kv_lookup_of(key).name;
-    for (size_t i = 0; i < ARRAY_COUNT(patterns); i++)
-        if (bytes_starts_with(name, bytes_of_text(patterns[i].prefix)) &&
-            ends_with(name, patterns[i].suffix))
-            return true;
-    return false;
-}
-
 /* Revision 1 is the empty store, which no change has made. */
 static enum err_code undo_validate(struct bytes revisions, struct bytes edits, struct err *err)
 {

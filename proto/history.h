@@ -342,8 +342,6 @@ bool history_scope_contains(const struct history_scope *scope, struct bytes key)
 bool history_scope_equal(const struct history_scope *left, const struct history_scope *right);
 /* Returns how many of count revisions, at least one, are the first run of HISTORY_EFFECTS. */
 size_t history_run_size(const kv_rev *revisions, size_t count);
-/* Returns true if key has the name of an editor's swap or lock file. This is a rule of apply. */
-bool history_is_swap_file(struct bytes key);
 /* Returns the aspects in which two states of a file, or of a folder, differ, except the content. */
 unsigned history_attribute_aspects(const struct history_state *before,
                                    const struct history_state *after);

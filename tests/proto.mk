@@ -41,5 +41,8 @@ tests_unit_proto_test_undone_keys_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
 UNIT += tests/unit/proto/test_meta
 tests_unit_proto_test_meta_LDADD = libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOBUF_C_LIBS)
 
+UNIT += tests/unit/proto/test_temp_name
+tests_unit_proto_test_temp_name_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
+
 UNIT += tests/unit/proto/test_layout
 tests_unit_proto_test_layout_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)

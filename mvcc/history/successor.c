@@ -6,6 +6,7 @@
 #include "mvcc/index/changes.h"
 #include "mvcc/index/names.h"
 #include "mvcc/index/names_internal.h"
+#include "proto/temp_name.h"
 
 /* A revision with more changes has renamed a folder, whose files keep their base names. */
 #define ANY_NAME_CHANGES_MAX 64
@@ -177,46 +178,13 @@ static enum err_code find_replacement(const struct history_source *source, const
     return code;
 }
 
-static bool cut_suffix(struct bytes *name, const char *text)
-{
-    struct bytes suffix = bytes_of_text(text);
-    if (name->size <= suffix.size ||
-        !bytes_equal(bytes_skip(*name, name->size - suffix.size), suffix))
-        return false;
-    name->size -= suffix.size;
-    return true;
-}
-
-/* Returns NAME for NAME~, NAME.~1~, NAME.bak and the like, #NAME#, and .NAME.swp or .NAME.XXXXXX.
- * Otherwise the result is empty. */
-static struct bytes original_name(struct bytes name)
-{
-    static const char *const suffixes[] = {".bak", ".orig", ".old", ".save", ".new", ".tmp"};
-    if (cut_suffix(&name, "~")) {
-        struct bytes stem = name;
-        while (stem.size && stem.data[stem.size - 1] >= '0' && stem.data[stem.size - 1] <= '9')
-            stem.size--;
-        return cut_suffix(&stem, ".~") ? stem : name;
-    }
-    for (size_t i = 0; i < ARRAY_COUNT(suffixes); i++)
-        if (cut_suffix(&name, suffixes[i]))
-            return name;
-    if (bytes_starts_with(name, BYTES_LITERAL("#")) && cut_suffix(&name, "#"))
-        return bytes_skip(name, 1);
-    while (name.size && name.data[name.size - 1] != '.')
-        name.size--;
-    if (bytes_starts_with(name, BYTES_LITERAL(".")) && cut_suffix(&name, "."))
-        return bytes_skip(name, 1);
-    return BYTES_EMPTY;
-}
-
 /* Finds the key that a backup or swap file is named after. ".a.swp" can belong to "a" or to ".a",
  * because the swap file of a hidden file gets no second dot. It is ".a" if the store has no version
  * of "a". */
 static enum err_code find_original(const struct history_source *source,
                                    const struct kv_lookup *lookup, struct bytes *ret)
 {
-    struct bytes name = original_name(lookup->name);
+    struct bytes name = temp_name_original(lookup->name);
     struct head head;
     if (!name.size)
         return ERR_OK;

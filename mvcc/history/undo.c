@@ -20,6 +20,7 @@
 #include "mvcc/index/range.h"
 #include "proto/base/limits.h"
 #include "proto/revision_set.h"
+#include "proto/temp_name.h"
 
 /* Stored keys that the revisions may change, for each file of the setting rename_keys. A save under
  * a temporary name changes about ten. */
@@ -232,7 +233,7 @@ static enum err_code plan_renames(struct undo *undo)
 /* Returns true for an editor's swap file, unless the user has named it in the command. */
 static bool is_swap_file(const struct undo *undo, const struct tree_pair *pair)
 {
-    return !pair->is_directory && history_is_swap_file(pair->key) &&
+    return !pair->is_directory && temp_name_is_swap(pair->key) &&
            !bytes_equal(pair->key, undo->scope.key) &&
            !plan_paths_contain(&undo->paths, pair->key, false);
 }

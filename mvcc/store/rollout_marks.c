@@ -6,6 +6,7 @@
 #include "proto/base/mutant.h"
 #include "proto/feed.h"
 #include "proto/rollout_edits.h"
+#include "proto/temp_name.h"
 
 enum err_code rollout_marks_load(const struct view *view, kv_rev revision, struct buf *ret_folders,
                                  struct err *err)
@@ -24,7 +25,7 @@ static enum rollout_mark_kind kind_of(struct bytes key, int64_t lease)
 {
     if (bytes_starts_with(key, BYTES_LITERAL(KV_DIR_PREFIX)))
         return ROLLOUT_MARK_RECORD;
-    if (lease || history_is_swap_file(key))
+    if (lease || temp_name_is_swap(key))
         return ROLLOUT_MARK_TRANSIENT;
     return bytes_starts_with(key, BYTES_LITERAL(KV_META_PREFIX)) ? ROLLOUT_MARK_RECORD
                                                                  : ROLLOUT_MARK_FILE;

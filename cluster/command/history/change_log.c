@@ -17,6 +17,7 @@
 #include "cluster/command/history/read_ahead.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/temp_name.h"
 
 #define PAGE_FIRST 32
 #define SAVE_NS (60 * (kv_time)NS_PER_S) /* the steps of one save are closer than this */
@@ -144,37 +145,6 @@ struct bytes change_log_name_at(const struct change_log *log, kv_rev revision)
 kv_rev change_log_renamed(const struct change_log *log)
 {
     return log->newest_rename;
-}
-
-/* ---- names ---- */
-
-static struct bytes last_component(struct bytes key)
-{
-    const uint8_t *slash = key.size ? memrchr(key.data, '/', key.size) : NULL;
-    return slash ? bytes_skip(key, (size_t)(slash + 1 - key.data)) : key;
-}
-
-static bool contains(struct bytes text, struct bytes part)
-{
-    return text.size && part.size && memmem(text.data, text.size, part.data, part.size);
-}
-
-/* "f~", "f.bak", ".f.Xa3k9" */
-static bool is_named_after(struct bytes key, struct bytes file)
-{
-    struct bytes name = last_component(key), own = last_component(file);
-    return (name.size > own.size && contains(name, own)) ||
-           (name.size && name.data[name.size - 1] == '~');
-}
-
-/* Returns true if key is named like a temporary file from which a program saves file. */
-static bool has_temporary_name(struct bytes key, struct bytes file)
-{
-    struct bytes name = last_component(key);
-    bool is_of_sed =
-        name.size == strlen("sedXXXXXX") && bytes_starts_with(name, BYTES_LITERAL("sed"));
-    return is_of_sed || is_named_after(key, file) || bytes_starts_with(name, BYTES_LITERAL(".")) ||
-           contains(name, BYTES_LITERAL("tmp"));
 }
 
 /* ---- the changes of the entry ---- */
@@ -315,7 +285,7 @@ static enum err_code note_replacement(struct change_log *log, const struct note_
     if (code != ERR_OK || source.create_revision == 0)
         return code;
     struct file_change *change = find_change(log, rename->to);
-    if (is_same_save(log, source.create_time) && has_temporary_name(rename->from, rename->to)) {
+    if (is_same_save(log, source.create_time) && temp_name_may_be_draft(rename->from, rename->to)) {
         add_temporary(log, rename->from, source.create_revision);
     } else if (change) {
         change->from = rename->from;
@@ -416,7 +386,7 @@ static const struct note_rename *backup_of(const struct log_entry *step)
 {
     const struct note_rename *rename = step->note.renames;
     bool is_backup = step->revision && step->note.rename_count == 1 && !rename->is_link &&
-                     !rename->is_exchange && is_named_after(rename->to, rename->from);
+                     !rename->is_exchange && temp_name_may_be_backup(rename->to, rename->from);
     return is_backup ? rename : NULL;
 }
 
@@ -443,7 +413,7 @@ static enum err_code note_rewrite(struct change_log *log, struct bytes key,
     change_list_add(&log->changes, &difference, step->revision - 1, log->entry.revision);
     if (!history_scope_contains(&log->scope, backup->to))
         add_temporary(log, backup->to, step->revision); /* otherwise note_cleanup decides */
-    if (source.size && has_temporary_name(source, key))
+    if (source.size && temp_name_may_be_draft(source, key))
         code = read_creation(log, source, &item, err);
     if (item.create_revision && is_same_save(log, item.create_time))
         add_temporary(log, source, item.create_revision);

@@ -13,6 +13,7 @@
 #include "cluster/command/history/finishing.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
+#include "proto/temp_name.h"
 
 #define BUCKET_COUNT 1024
 
@@ -259,7 +260,7 @@ static enum err_code find_only_swap_files(struct command_log *log, const struct 
         const struct log_step *step = log->sources[i].step;
         if (!step || step->revision != next->revision)
             continue;
-        *ret = !step->earlier_name.size && !history_is_swap_file(step->scope.key);
+        *ret = !step->earlier_name.size && !temp_name_is_swap(step->scope.key);
         code = reader_compare(log->client, step->scope, step->revision - 1, step->revision,
                               &changes, err);
     }

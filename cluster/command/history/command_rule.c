@@ -2,6 +2,7 @@
 
 #include "proto/base/limits.h"
 #include "proto/history.h"
+#include "proto/temp_name.h"
 
 #define TOOL_PAUSE_NS (60 * (kv_time)NS_PER_S)
 #define PAUSE_NS (2 * (kv_time)NS_PER_S) /* longer than an election */
@@ -92,5 +93,5 @@ bool command_is_editor(const struct note *note)
 
 bool command_is_swap_file(const struct note *note, struct bytes key)
 {
-    return history_is_swap_file(key) && !is_tool(note) && !is_beginning(note);
+    return temp_name_is_swap(key) && !is_tool(note) && !is_beginning(note);
 }

@@ -9,6 +9,7 @@
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/history_edit.h"
+#include "proto/temp_name.h"
 
 #define CONTENT_ASPECTS (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT)
 
@@ -51,28 +52,17 @@ enum extent_fragment extent_fragment_of(const struct history_difference *differe
     return before->size ? EXTENT_FRAGMENT_REPLACEMENT : EXTENT_FRAGMENT_NEW;
 }
 
-static bool has_backup_name(struct bytes key)
-{
-    static const char *const endings[] = {"~", ".bak", ".old", ".orig"};
-    for (size_t i = 0; i < ARRAY_COUNT(endings); i++) {
-        struct bytes ending = bytes_of_text(endings[i]);
-        if (key.size > ending.size && bytes_equal(bytes_skip(key, key.size - ending.size), ending))
-            return true;
-    }
-    return false;
-}
-
 static enum extent_kind add_file(struct extent *extent, const struct history_difference *difference)
 {
     const struct history_state *before = &difference->before, *after = &difference->after;
-    if (!difference->is_directory && history_is_swap_file(difference->key)) {
+    if (!difference->is_directory && temp_name_is_swap(difference->key)) {
         history_edit_append(&(struct history_edit){.key = difference->key}, &extent->swap_files);
         return EXTENT_SCRATCH;
     }
     struct file file = {.sample = {hash_bytes(difference->is_directory, difference->key),
                                    hash_of_result(difference)},
                         .aspects = difference->aspects & ~(unsigned)HISTORY_MTIME,
-                        .is_backup = has_backup_name(difference->key)};
+                        .is_backup = temp_name_is_backup(difference->key)};
     bool has_lease = before->has_lease || after->has_lease;
     if (file.aspects)
         buf_append(has_lease ? &extent->leased : &extent->edited, bytes_of(&file, sizeof file));
