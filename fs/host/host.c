@@ -62,6 +62,14 @@ struct gate_state host_gate_state(const struct host *host)
     return state;
 }
 
+/* The gate marks shown as connected only after it has accepted the present state of the source. */
+bool host_has_verdict(const struct host *host)
+{
+    struct mirror_state shown;
+    mirror_state_get(host->shown, &shown);
+    return shown.is_connected || host_gate_state(host).rejection.outcome == HOOK_FAILED;
+}
+
 static int64_t trial_patience_end_ns(const struct host *host)
 {
     return host->started_ns + HOST_TRIAL_PATIENCE_MS * NS_PER_MS;

@@ -81,6 +81,8 @@ void host_start(struct host *host, struct feeder *feeder);
 int64_t host_turn(struct host *host);
 /* Without a gate, only its mirror is set. */
 struct gate_state host_gate_state(const struct host *host);
+/* Returns true if the present state of the source is accepted, or a state stands rejected. */
+bool host_has_verdict(const struct host *host);
 /* Notes a failed attempt to reach the source. */
 void host_note_outage(struct host *host, const struct err *why);
 /* Notes why there will be no feeder. */

@@ -29,7 +29,6 @@ int64_t one_shot_turn(struct one_shot *shot, const struct host *host, struct eng
 {
     const struct gate_state gate = host_gate_state(host);
     int64_t now_ns = clock_monotonic_ns(host->options.clock);
-    struct mirror_state shown;
     struct hook_status hook;
     hook_status_get(engine_hook(engine), &hook);
     shot->has_run_hook |= hook.is_running;
@@ -41,14 +40,12 @@ int64_t one_shot_turn(struct one_shot *shot, const struct host *host, struct eng
         shot->seed_bytes = gate.mirror.seed_bytes;
     }
     const char *obstacle = find_obstacle(host, &gate.mirror, now_ns >= shot->stall_ns);
-    /* The gate marks shown as connected only after it has accepted the present state of the source,
-     * so that is the sign of success. */
-    mirror_state_get(host->shown, &shown);
+    shot->has_verdict = host_has_verdict(host);
     if (gate.rejection.outcome == HOOK_FAILED)
         describe_failure(&gate.rejection, &shot->failure);
-    else if (obstacle && !shown.is_connected && !gate.is_checking)
+    else if (obstacle && !shot->has_verdict && !gate.is_checking)
         err_set(&shot->failure, ERR_NO_LEADER, "the files may be out of date: %s", obstacle);
-    shot->has_verdict = shown.is_connected || shot->failure.code;
+    shot->has_verdict |= shot->failure.code != ERR_OK;
     return shot->stall_ns;
 }
 

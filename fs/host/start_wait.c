@@ -15,9 +15,7 @@ static int64_t advance(enum start_wait *wait, const struct host *host, struct en
     if (*wait == START_AWAITS_VERDICT) {
         const struct gate_state gate = host_gate_state(host);
         int64_t deadline_ns = find_deadline(host, &gate.mirror);
-        struct mirror_state shown;
-        mirror_state_get(host->shown, &shown);
-        if (shown.is_connected || gate.rejection.outcome == HOOK_FAILED)
+        if (host_has_verdict(host))
             *wait = START_AWAITS_FILES;
         else if (clock_monotonic_ns(host->options.clock) < deadline_ns)
             return deadline_ns;
