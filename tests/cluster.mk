@@ -2,7 +2,7 @@
 
 # the member: each links what its folder may use
 CLUSTER_LIBS = libcluster.a libraft.a libmvcc.a libwal.a libproto.a libbase.a
-CLUSTER_LDADD = libsimhome.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) $(CMOCKA_LIBS) -lpthread
+CLUSTER_LDADD = libsimhome.a libstoretest.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) $(CMOCKA_LIBS) -lpthread
 EXTRA_DIST += tests/sim/door/sim_worker.h
 
 # a net without a kernel

@@ -36,7 +36,7 @@ libsimmount_a_SOURCES = \
 	tests/sim/door/kv_direct.c tests/sim/door/kv_direct.h \
 	tests/sim/door/sim_kernel.c tests/sim/door/sim_kernel.h \
 	tests/sim/door/sim_mount.c tests/sim/door/sim_mount.h
-SIM_MOUNT_LDADD = libsimmount.a libfs.a libmvcc.a libproto.a libbase.a \
+SIM_MOUNT_LDADD = libsimmount.a libstoretest.a libfs.a libmvcc.a libproto.a libbase.a \
 	$(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(FUSE_LIBS) $(JANSSON_LIBS) $(CMOCKA_LIBS) -lpthread
 
 UNIT += tests/unit/fs/test_kv_direct

@@ -1,6 +1,6 @@
 # Tests. Each unit test links just the libraries its folder may use, so that a forbidden call does
 # not link.
-noinst_HEADERS += tests/test.h
+noinst_HEADERS += tests/test.h tests/helpers/chance.h tests/helpers/frame.h tests/helpers/generations.h tests/helpers/raft.h
 EXTRA_DIST += tests/isolate tests/timed tests/older tests/mapping-tests tests/lib.sh tests/openssl.cnf
 
 # Starts the script of any other target than "check". Those that install packages cannot use it, and run the program in containers.

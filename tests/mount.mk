@@ -20,7 +20,7 @@ CLEANFILES += tests/lossy/liblossy.so
 # A store that arrives from another member.
 check_PROGRAMS += tests/lossy/home-subject
 tests_lossy_home_subject_SOURCES = tests/lossy/home_subject.c
-tests_lossy_home_subject_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) -lpthread
+tests_lossy_home_subject_LDADD = libstoretest.a libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) -lpthread
 
 # Value files.
 check_PROGRAMS += tests/lossy/values-subject

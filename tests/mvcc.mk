@@ -2,9 +2,12 @@
 check_LIBRARIES += libsimhome.a
 libsimhome_a_SOURCES = tests/sim/door/home_memory.c tests/sim/door/home_memory.h
 
+check_LIBRARIES += libstoretest.a
+libstoretest_a_SOURCES = tests/helpers/store.c tests/helpers/store.h tests/helpers/store_checks.c tests/helpers/names_validate.c
+
 # Names, sessions, settings, quota, the system range, rename.
 noinst_HEADERS += tests/unit/mvcc/tree_fixture.h
-TREE_TEST_LIBS = libmvcc.a libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) -lpthread
+TREE_TEST_LIBS = libstoretest.a libmvcc.a libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) -lpthread
 
 UNIT += tests/unit/mvcc/test_names
 tests_unit_mvcc_test_names_LDADD = $(TREE_TEST_LIBS)
@@ -25,7 +28,7 @@ UNIT += tests/unit/mvcc/test_settings
 tests_unit_mvcc_test_settings_LDADD = $(TREE_TEST_LIBS)
 
 # Backends, batch, index, store.
-MVCC_LIBS = libsimhome.a libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(CMOCKA_LIBS) -lpthread
+MVCC_LIBS = libsimhome.a libstoretest.a libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(CMOCKA_LIBS) -lpthread
 
 UNIT += tests/unit/mvcc/test_backend tests/unit/mvcc/test_batch
 tests_unit_mvcc_test_backend_LDADD = $(MVCC_LIBS)
@@ -68,7 +71,7 @@ tests_unit_mvcc_test_store_LDADD = $(MVCC_LIBS)
 # make tests/bench/bench_store
 EXTRA_PROGRAMS += tests/bench/bench_store
 tests_bench_bench_store_SOURCES = tests/bench/bench_store.c
-tests_bench_bench_store_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) -lpthread
+tests_bench_bench_store_LDADD = libstoretest.a libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) -lpthread
 
 UNIT += tests/unit/mvcc/test_store_faults
 noinst_HEADERS += tests/unit/mvcc/store_fixture.h

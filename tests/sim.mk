@@ -27,7 +27,7 @@ SIM_SOURCES = \
 check_PROGRAMS += tests/sim/simulate
 tests_sim_simulate_SOURCES = tests/sim/simulate.c tests/sim/door/sim_net.c tests/sim/door/sim_net_faults.c \
 	tests/sim/door/sim_net_rates.c tests/sim/door/sim_net.h tests/sim/door/sim_net_internal.h $(SIM_SOURCES)
-tests_sim_simulate_LDADD = libsimdisk.a libsimhome.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) \
+tests_sim_simulate_LDADD = libsimdisk.a libsimhome.a libstoretest.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) \
 	$(NET_LIBS) -lpthread
 
 EXTRA_DIST += tests/sim/README.md tests/sim/check/README.md tests/sim/door/README.md tests/sim/fault/README.md \

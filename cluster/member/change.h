@@ -32,7 +32,12 @@ struct changes {
 extern const struct part_ops changes_part;
 
 void changes_init(struct changes *changes);
-/* See node_change_submit. */
+/* The callback runs once, on the loop, never inside this call. Errors:
+ *   INVALID, NOT_FOUND, EXISTS   what membership_check and the core say when it is applied
+ *   CONFLICT                     the membership is another now; by this very change where a snapshot took
+ *                                the place of the entry that made it: look before you ask again
+ *   NO_LEADER, CLOSING           nothing happened
+ *   TIMEOUT                      it may have happened, or happen yet */
 void changes_submit(struct changes *changes, struct node_change *change);
 /* A configuration entry was applied, or refused with code: ends the change that it is a copy of. */
 void changes_applied(struct changes *changes, const uint64_t token[2], enum err_code code,

@@ -53,11 +53,6 @@ enum err_code node_fault(const struct node *node, struct err *ret_err)
 
 /* ---- the membership ---- */
 
-void node_change_submit(struct node *node, struct node_change *change)
-{
-    changes_submit(&node->changes, change);
-}
-
 void node_ask(struct node *node, struct node_ask *ask) { asks_submit(&node->asks, ask); }
 void node_ask_cancel(struct node *node, struct node_ask *ask) { asks_cancel(&node->asks, ask); }
 
@@ -184,13 +179,3 @@ void node_abandon(struct node *node)
     wal_abandon(node->common.wal);
     node_free(node);
 }
-
-/* ---- for tests ---- */
-
-enum err_code node_propose_raw(struct node *node, struct blob *payload)
-{
-    return proposer_propose_again(&node->proposer, node->common.raft, payload,
-                                  clock_wall_ns(node->common.clock));
-}
-
-void node_hold_commit(struct node *node, bool hold) { node->flow.hold_commit = hold; }

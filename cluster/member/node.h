@@ -154,13 +154,6 @@ struct node_change {
     enum err_code code;
 };
 
-/* The callback runs once, on the loop, never inside this call. Errors:
- *   INVALID, NOT_FOUND, EXISTS   what membership_check and the core say when it is applied
- *   CONFLICT                     the membership is another now; by this very change where a snapshot took
- *                                the place of the entry that made it: look before you ask again
- *   NO_LEADER, CLOSING           nothing happened
- *   TIMEOUT                      it may have happened, or happen yet */
-void node_change_submit(struct node *node, struct node_change *change);
 /* A request of a person or a joiner to change the membership. Each member passes it to the leader, which refuses it if
  * it would lose the quorum by the leader's view (change_check.h). The caller embeds it and keeps it until done has run. */
 enum node_ask_kind {
@@ -253,12 +246,5 @@ const struct raft *node_raft(const struct node *node);
 /* How long flushes of the log, and batches of applied entries, took. For monitoring; borrowed. */
 const struct histogram *node_flushes(const struct node *node);
 const struct histogram *node_batches(const struct node *node);
-
-/* ---- for tests ---- */
-
-/* Proposes an entry of any session and number as it is, as a member that failed over would. */
-enum err_code node_propose_raw(struct node *node, struct blob *payload) MUST_USE;
-/* Keeps the core from being told that flushes are done: nothing commits until released. */
-void node_hold_commit(struct node *node, bool hold);
 
 #endif

@@ -144,12 +144,6 @@ static bool is_at(const struct generations *generations, size_t place, raft_id i
     return place < generations->count && generations->members[place].id == id;
 }
 
-uint64_t generations_get(const struct generations *generations, raft_id id)
-{
-    size_t place = place_of(generations, id);
-    return is_at(generations, place, id) ? generations->members[place].generation : 0;
-}
-
 void generations_forget(struct generations *generations, raft_id id)
 {
     size_t place = place_of(generations, id);

@@ -47,8 +47,6 @@ enum err_code generations_begin(struct generations *generations, struct disk *di
 /* As before anything was opened. */
 void generations_clear(struct generations *generations);
 
-/* 0: not known. */
-uint64_t generations_get(const struct generations *generations, raft_id id);
 /* Member id says hello with that generation: remembered if it is the first. Errors:
  *   EXISTS  another one is known; nothing is said, the caller knows names
  *   BUSY    GENERATIONS_MAX are known

@@ -16,17 +16,6 @@ void membership_release(struct membership *membership)
     *membership = (struct membership){0};
 }
 
-void membership_copy(struct membership *ret, const struct membership *from)
-{
-    membership_release(ret);
-    *ret = *from;
-    ret->removed = NULL;
-    if (from->removed_count) {
-        ret->removed = mem_xalloc(from->removed_count * sizeof *ret->removed);
-        memcpy(ret->removed, from->removed, from->removed_count * sizeof *ret->removed);
-    }
-}
-
 /* ---- looking ---- */
 
 static size_t place_of(const struct membership *membership, raft_id id)

@@ -75,8 +75,6 @@ struct membership {
 };
 
 void membership_release(struct membership *membership);
-/* ret is released first. */
-void membership_copy(struct membership *ret, const struct membership *from);
 
 /* NULL: no such member. */
 const struct membership_member *membership_find(const struct membership *membership, raft_id id);

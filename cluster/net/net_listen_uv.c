@@ -322,8 +322,6 @@ enum err_code net_listener_open(struct net *net, const char *address,
     return ERR_OK;
 }
 
-uint16_t net_uv_port(const struct net_listener *listener) { return listener->address.port; }
-
 /* A socket stays bound when its address is removed, so only a new one can tell. */
 static bool is_removed(union net_sockaddr address)
 {

@@ -108,17 +108,6 @@ bool frame_message_next(struct cursor *cursor, struct bytes *ret_message)
     return false;
 }
 
-bool frame_measure(struct bytes from, size_t *ret_size)
-{
-    struct frame_header header;
-    *ret_size = 0;
-    if (from.size < FRAME_HEADER_SIZE || frame_header_decode(from.data, &header, NULL) != ERR_OK ||
-        from.size - FRAME_HEADER_SIZE < header.size)
-        return false;
-    *ret_size = FRAME_HEADER_SIZE + header.size;
-    return header.kind == FRAME_MESSAGES;
-}
-
 /* Moves bytes to the end of partial until it has that size. They may lie there already:
  * frame_room. */
 static bool gather(struct frame_reader *reader, struct bytes *from, size_t size)
@@ -286,16 +275,10 @@ enum err_code frame_hello_decode(struct bytes body, struct frame_hello *ret)
     return ERR_OK;
 }
 
-void frame_refused_encode(const struct frame_header *ids, uint32_t why, const char *text,
-                          struct buf *buf)
-{
-    frame_refused_encode_with(ids, why, text, BYTES_EMPTY, buf);
-}
-
 struct bytes frame_refused_report(struct bytes body) { return wire_find_bytes(body, 3); }
 
-void frame_refused_encode_with(const struct frame_header *ids, uint32_t why, const char *text, struct bytes report,
-                               struct buf *buf)
+void frame_refused_encode(const struct frame_header *ids, uint32_t why, const char *text, struct bytes report,
+                          struct buf *buf)
 {
     struct frame_header header = *ids;
     struct bytes sentence = bytes_of_text(text);

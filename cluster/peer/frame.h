@@ -77,9 +77,6 @@ enum err_code frame_header_decode(const uint8_t *from, struct frame_header *ret,
 /* The next message of a MESSAGES body; *cursor starts as cursor_of(body). False at the end, or when
  * cursor->failed. What is returned borrows from the body. */
 bool frame_message_next(struct cursor *cursor, struct bytes *ret_message);
-/* Whether from begins with a whole frame, and its size with its header (else 0); true if the stream
- * may go on without it, or with it twice: a frame of messages. For nets that play tricks. */
-bool frame_measure(struct bytes from, size_t *ret_size);
 
 /* Cuts a stream into frames. Zeroed memory begins one. A frame that lies within one read is given
  * back where it lies; of any other the body's buffer has exactly its size, and its bytes can be
@@ -129,11 +126,9 @@ struct frame_hello {
 
 /* Each appends a whole frame. */
 void frame_hello_encode(const struct frame_hello *hello, struct buf *buf);
-void frame_refused_encode(const struct frame_header *ids, uint32_t why, const char *text,
+/* report: see peers_witness; may be empty. frame_refused_report returns that of such a body, or nothing. */
+void frame_refused_encode(const struct frame_header *ids, uint32_t why, const char *text, struct bytes report,
                           struct buf *buf);
-/* The same, with a report (see peers_witness); and the report of such a body, or nothing. */
-void frame_refused_encode_with(const struct frame_header *ids, uint32_t why, const char *text, struct bytes report,
-                               struct buf *buf);
 struct bytes frame_refused_report(struct bytes body);
 /* INVALID: malformed. */
 enum err_code frame_hello_decode(struct bytes body, struct frame_hello *ret) MUST_USE;

@@ -396,11 +396,6 @@ bool peers_find(const struct peers *peers, raft_id id, struct peer_status *ret)
     return true;
 }
 
-struct mem *peers_mem(struct peers *peers)
-{
-    return &peers->mem;
-}
-
 static void peer_validate(const struct peers *peers, const struct peer *peer)
 {
     bool connected = false;

@@ -290,7 +290,5 @@ bool peers_find(const struct peers *peers, raft_id id, struct peer_status *ret);
 
 /* CHECKs what this header and the ones below it promise. */
 void peers_validate(const struct peers *peers);
-/* For tests: the handle that queued messages come from, to let its nth call fail. */
-struct mem *peers_mem(struct peers *peers);
 
 #endif

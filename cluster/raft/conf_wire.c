@@ -42,18 +42,6 @@ void raft_id_set_remove(struct raft_id_set *set, raft_id id)
     memmove(set->ids + place, set->ids + place + 1, (set->count - place) * sizeof(*set->ids));
 }
 
-static bool set_equal(const struct raft_id_set *a, const struct raft_id_set *b)
-{
-    return a->count == b->count && memcmp(a->ids, b->ids, a->count * sizeof(*a->ids)) == 0;
-}
-
-bool raft_conf_state_equal(const struct raft_conf_state *a, const struct raft_conf_state *b)
-{
-    return set_equal(&a->voters, &b->voters) && set_equal(&a->learners, &b->learners) &&
-           set_equal(&a->voters_outgoing, &b->voters_outgoing) &&
-           set_equal(&a->learners_next, &b->learners_next) && a->auto_leave == b->auto_leave;
-}
-
 /* --- writing ---------------------------------------------------------------------------------- */
 
 static void put_set(struct buf *buf, uint32_t number, const struct raft_id_set *set)

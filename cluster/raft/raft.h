@@ -112,7 +112,6 @@ void raft_conf_state_encode(const struct raft_conf_state *state, struct buf *buf
 /* Empty bytes are the empty configuration. CORRUPT: malformed, an id 0 or twice, or over
  * RAFT_MEMBERS_MAX; *ret_state is then untouched. Unknown fields are passed over. */
 enum err_code raft_conf_state_decode(struct bytes from, struct raft_conf_state *ret_state) MUST_USE;
-bool raft_conf_state_equal(const struct raft_conf_state *a, const struct raft_conf_state *b);
 
 enum raft_change_type {         /* values of raftpb.ConfChangeType */
     RAFT_CHANGE_ADD_VOTER = 0,  /* also promotes a learner */
@@ -460,7 +459,6 @@ raft_index raft_applied(const struct raft *raft);
 raft_index raft_last_index(const struct raft *raft);
 /* Of a leader: the last entry that this member has acknowledged; 0 if it is no member. */
 raft_index raft_match(const struct raft *raft, raft_id id);
-void raft_configuration(const struct raft *raft, struct raft_conf_state *ret_state);
 /* Returns true if this member has voted, for itself or another, and waits for the result. */
 bool raft_is_electing(const struct raft *raft);
 /* A leader whose own term has a committed entry: what it applied is current (ReadIndex works). */
@@ -470,8 +468,5 @@ bool raft_configuration_is_current(const struct raft *raft);
 
 /* CHECKs every invariant of the core. For tests, the simulator and --enable-debug. */
 void raft_validate(const struct raft *raft);
-
-/* For tests and scripts: overrides the drawn timeout until the next draw. */
-void raft_set_randomized_election_timeout(struct raft *raft, uint32_t ticks);
 
 #endif

@@ -65,11 +65,6 @@ raft_index raft_match(const struct raft *raft, raft_id id)
     return progress ? progress->match : 0;
 }
 
-void raft_configuration(const struct raft *raft, struct raft_conf_state *ret_state)
-{
-    *ret_state = raft->tracker.config;
-}
-
 bool raft_is_electing(const struct raft *raft)
 {
     return raft->is_electing;
@@ -86,11 +81,6 @@ bool raft_configuration_is_current(const struct raft *raft)
     /* A change enters the log only when all earlier ones are applied. */
     return raft_committed_in_term(raft) && (raft->pending_conf_index <= raft->log.applied ||
                                             raft->pending_conf_index > raft->log.committed);
-}
-
-void raft_set_randomized_election_timeout(struct raft *raft, uint32_t ticks)
-{
-    raft->randomized_timeout = ticks;
 }
 
 /* --- invariants ------------------------------------------------------------------------------- */

@@ -45,11 +45,6 @@ void budget_free(struct budget *budget)
     free(budget);
 }
 
-size_t budget_used(const struct budget *budget)
-{
-    return budget->used;
-}
-
 static bool is_full(const struct budget *budget)
 {
     return budget->used >= budget->limit;

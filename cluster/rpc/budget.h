@@ -59,7 +59,6 @@ struct budgets {
 struct budget *budget_new(size_t limit, void (*wake)(void *context), void *context);
 /* All shares must have left. Accepts NULL. */
 void budget_free(struct budget *budget);
-size_t budget_used(const struct budget *budget);
 /* Resumes and evicts connections. Returns the time of the next run, or INT64_MAX. */
 int64_t budget_run(struct budget *budget, int64_t now_ms);
 /* Evicts connections if the budget is far exceeded. Call it after each read. Accepts NULL. */

@@ -191,8 +191,6 @@ void rpc_pause(struct rpc_call *call);
 void rpc_resume(struct rpc_call *call);
 /* A request header in lower case ("token"); empty: it was not sent. Borrowed until ended. */
 struct bytes rpc_header(const struct rpc_call *call, const char *name);
-/* What is left until the client's deadline, in ms; INT64_MAX: it has none. */
-int64_t rpc_time_left(const struct rpc_call *call);
 
 /* Sends one message: head, then body, which may be shared by many calls (a reference is taken;
  * NULL: nothing). After rpc_finish, or once the client is gone, it is dropped. Fails the call like

@@ -237,14 +237,6 @@ void rpc_call_set_timeout(struct rpc_call *call, struct bytes timeout)
         call->rpc->due_ms = call->deadline_ms;
 }
 
-int64_t rpc_time_left(const struct rpc_call *call)
-{
-    if (call->deadline_ms == INT64_MAX)
-        return INT64_MAX;
-    int64_t left = call->deadline_ms - call->rpc->now_ms;
-    return left > 0 ? left : 0;
-}
-
 void **rpc_user(struct rpc_call *call)
 {
     return &call->user;

@@ -401,8 +401,3 @@ void rpc_server_close(struct rpc_server *server, int64_t grace_ms, void (*closed
     }
     set_alarm(server, server->client_count ? server->close_ms : now_ms);
 }
-
-size_t rpc_server_connections(const struct rpc_server *server)
-{
-    return server->client_count;
-}

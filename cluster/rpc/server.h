@@ -58,6 +58,5 @@ void rpc_server_flush(struct rpc_server *server);
 /* Takes no new clients, and lets open calls end until grace_ms have passed. closed runs once,
  * later, in a tick or when the last stream is gone; the server is freed before it. */
 void rpc_server_close(struct rpc_server *server, int64_t grace_ms, void (*closed)(void *context));
-size_t rpc_server_connections(const struct rpc_server *server);
 
 #endif

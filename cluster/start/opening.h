@@ -62,7 +62,6 @@ bool opening_is_first(const struct opening *opening);
 void opening_ask(struct opening *opening, struct net *net);
 bool opening_is_asking(const struct opening *opening);
 void opening_turn(struct opening *opening);
-int64_t opening_next_wake_ns(const struct opening *opening);
 
 /* Nobody is asked any more. Of with, the caller fills in what is its own: clock, worker, home, net,
  * seed, wake, say, limits; the rest is filled in here. Errors: of a joiner those of join.h; as
@@ -81,7 +80,5 @@ void opening_begin_arrival(struct opening *opening, struct node *node, struct ar
 /* The node is closed, and was one of a cluster that never formed and that others had met before: the folder is
  * nobody's again, and the next start is free to join. */
 void opening_undo(struct opening *opening);
-/* Whoever asks stops as if the process had been killed: for tests, as join_abandon. Harmless on a zeroed one. */
-void opening_abandon(struct opening *opening);
 
 #endif

@@ -111,10 +111,6 @@ void logwriter_flush_commit_soon(struct logwriter *writer);
 bool logwriter_turn(struct logwriter *writer, size_t waiting);
 /* The store that the snapshot stands for is in place. */
 void logwriter_installed(struct logwriter *writer);
-static inline bool logwriter_is_idle(const struct logwriter *writer)
-{
-    return !writer->flush && !writer->must_flush && !writer->commit_flush_ns && !writer->prepare && !writer->installing;
-}
 /* Asks for a flush, although nothing may wait for one. */
 static inline void logwriter_want_flush(struct logwriter *writer) { writer->must_flush = true; }
 /* Takes up work that was given to the log directly (wal_erase_step). Returns true if the next turn begins some. */

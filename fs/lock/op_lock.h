@@ -22,8 +22,6 @@ void locks_on_close(struct fs_op *op, void (*next)(struct fs_op *op));
 bool locks_end_with(const struct fs_op *op);
 /* Returns the errno of a save that failed during locks_on_close, or 0. */
 int locks_error(const struct fs_op *op);
-/* How many are held; for .fs/status. */
-size_t locks_count(const struct fs *fs);
 /* Writes a line if lost locks make the mount refuse all changes. It names the files and holders
  * that the reader may know. */
 void locks_write_status(struct fs *fs, const struct status_writer *to);

@@ -335,8 +335,3 @@ void locks_close(struct fs *fs)
     free(table);
     fs->locks = NULL;
 }
-
-size_t locks_count(const struct fs *fs)
-{
-    return fs->locks->count;
-}

@@ -77,8 +77,4 @@ enum err_code names_lookup_life(const struct view *view, const struct kv_lookup 
 enum err_code names_find_life_end(const struct view *view, const struct kv_lookup *lookup, kv_rev newest,
                                   struct arena *arena, kv_rev *ret, struct err *err) MUST_USE;
 
-/* Recomputes column d from the live keys at revision at, the newest, and compares row by row. CORRUPT:
- * they differ (the text names the first row that does). Walks everything: tests, simulation, debugging. */
-enum err_code names_validate(const struct view *view, kv_rev at, struct err *err) MUST_USE;
-
 #endif

@@ -1,5 +1,4 @@
-/* One row of column d, and the rules of what stands at a name; shared by names.c, names_past.c and
- * names_validate.c. */
+/* One row of column d, and the rules of what stands at a name; shared by names.c and names_past.c. */
 #ifndef MVCC_NAMES_INTERNAL_H
 #define MVCC_NAMES_INTERNAL_H
 

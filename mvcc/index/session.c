@@ -343,12 +343,3 @@ void sessions_flush(struct sessions *sessions)
         row_put(sessions, session);
     }
 }
-
-bool sessions_exists(struct backend *backend, uint64_t id)
-{
-    uint8_t key[ROW_KEY_SIZE];
-    struct buf row = {0};
-    enum err_code code = backend->ops->get(backend, NULL, row_key(key, id), &row, NULL);
-    buf_release(&row);
-    return code == ERR_OK;
-}

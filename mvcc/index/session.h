@@ -2,7 +2,7 @@
  * A session's number is answered once; a repeat is answered with what is stored; a session that expired
  * or was never opened is refused.
  *
- * Threads: the writer; sessions_exists (newest published row) from any thread.
+ * Threads: the writer.
  * Errors: IO, CORRUPT (a row that does not decode).
  */
 #ifndef MVCC_SESSION_H
@@ -48,8 +48,5 @@ void sessions_finish(struct sessions *sessions, uint64_t session, uint64_t numbe
 
 /* Puts the rows of every session touched into the batch; before the batch is written. */
 void sessions_flush(struct sessions *sessions);
-
-/* Any thread: a row of this session is in the backend. */
-bool sessions_exists(struct backend *backend, uint64_t session);
 
 #endif

@@ -1,4 +1,4 @@
-/* The store's own struct, shared by store.c, txn.c, compact.c, checkpoint.c and hash.c. */
+/* The store's own struct, shared by store.c, txn.c, compact.c and checkpoint.c. */
 #ifndef MVCC_STORE_INTERNAL_H
 #define MVCC_STORE_INTERNAL_H
 

@@ -208,12 +208,6 @@ uint64_t cursor_le64(struct cursor *cursor)
     return from.size ? get_le64(from.data) : 0;
 }
 
-uint64_t cursor_be64(struct cursor *cursor)
-{
-    struct bytes from = cursor_take(cursor, 8);
-    return from.size ? get_be64(from.data) : 0;
-}
-
 uint64_t cursor_varint(struct cursor *cursor)
 {
     uint64_t value = 0;

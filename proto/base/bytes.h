@@ -98,7 +98,6 @@ static inline struct cursor cursor_of(struct bytes from)
 uint8_t cursor_u8(struct cursor *cursor);
 uint32_t cursor_le32(struct cursor *cursor);
 uint64_t cursor_le64(struct cursor *cursor);
-uint64_t cursor_be64(struct cursor *cursor);
 uint64_t cursor_varint(struct cursor *cursor);
 struct bytes cursor_take(struct cursor *cursor, size_t size);
 

@@ -41,11 +41,6 @@ uint64_t rand_below(struct rand *rand, uint64_t bound)
     }
 }
 
-bool rand_chance(struct rand *rand, uint64_t parts, uint64_t whole)
-{
-    return rand_below(rand, whole) < parts;
-}
-
 uint64_t rand_system_seed(void)
 {
     uint64_t seed = 0;

@@ -15,8 +15,6 @@ uint32_t rand_u32(struct rand *rand);
 uint64_t rand_u64(struct rand *rand);
 /* Uniform in [0, bound); bound above 0. */
 uint64_t rand_below(struct rand *rand, uint64_t bound);
-/* True with probability parts/whole. */
-bool rand_chance(struct rand *rand, uint64_t parts, uint64_t whole);
 
 /* A seed from the system's entropy, for identities and first seeds. Never 0. Aborts without one. */
 uint64_t rand_system_seed(void);

@@ -18,6 +18,7 @@
 #include "proto/base/check.h"
 #include "proto/base/rand.h"
 #include "proto/kv_pb.h"
+#include "tests/helpers/store.h"
 
 #define BATCH 64
 #ifndef VALUE_SIZE

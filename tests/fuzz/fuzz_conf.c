@@ -2,6 +2,7 @@
  * decoded comes back the same from its own encoding. */
 #include "cluster/raft/raft.h"
 #include "proto/base/check.h"
+#include "tests/helpers/raft.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -24,7 +24,7 @@ static void read_one(struct cursor *cursor, unsigned kind)
     case 0: cursor_u8(cursor); break;
     case 1: cursor_le32(cursor); break;
     case 2: cursor_le64(cursor); break;
-    case 3: cursor_be64(cursor); break;
+    case 3: cursor_take(cursor, 8); break;
     case 4: cursor_varint(cursor); break;
     case 5: cursor_take(cursor, kind); break;
     }

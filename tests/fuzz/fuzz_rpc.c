@@ -18,7 +18,6 @@ static void on_begin(struct rpc_call *call)
 {
     seen.begun++;
     (void)rpc_header(call, "token");
-    CHECK(rpc_time_left(call) >= 0);
 }
 
 static void on_ended(struct rpc_call *call)

@@ -17,7 +17,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/mem.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 #define INPUT_SIZE_MAX 65536
 #define INPUTS_MAX 4096

@@ -32,6 +32,7 @@
 
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 #include "tests/linearizability/client.h"
 
 #define FUSE_MAGIC 0x65735546

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 #include "tests/linearizability/client.h"
 
 #define RENAME_EXCHANGE_FLAG 2

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 #include "tests/linearizability/client.h"
 
 #define LOCKED_FILES 2

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 #include "tests/linearizability/client.h"
 
 #define SLOTS 3

@@ -17,6 +17,7 @@
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
+#include "tests/helpers/store.h"
 
 #define CHUNK_SIZE 30000
 

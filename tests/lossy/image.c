@@ -12,6 +12,7 @@
 #include "proto/base/check.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 #include "tests/lossy/journal.h"
 #include "tests/lossy/pages.h"
 

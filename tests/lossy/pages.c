@@ -5,6 +5,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 
 /* Stands for a page of zeros in any of the three places, so that megabytes of them cost nothing. */
 static uint8_t zero_page[PAGE_SIZE];

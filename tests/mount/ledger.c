@@ -40,7 +40,7 @@
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 #define NAMES 12                    /* f0 .. f11 of a worker; and their temporary forms */
 #define STATE_SIZE 64

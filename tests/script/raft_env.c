@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tests/helpers/raft.h"
 #include "tests/script/raft_print.h"
 #include "proto/base/check.h"
 #include "tests/script/raft_vectors.h"
@@ -675,7 +676,7 @@ static bool node_command(struct raft_env *env, struct raft_node *node,
     else if (strcmp(name, "propose-conf-change") == 0)
         propose_conf_change(node, command, output);
     else if (strcmp(name, "set-randomized-election-timeout") == 0)
-        raft_set_randomized_election_timeout(node->raft, (uint32_t)number(command, "timeout", 0));
+        node->raft->randomized_timeout = (uint32_t)number(command, "timeout", 0);
     else if (strcmp(name, "tick-election") == 0)
         tick(node, node->config.election_tick);
     else if (strcmp(name, "tick-heartbeat") == 0)

@@ -40,9 +40,4 @@ void wait_timer_start(struct wait_timer *timer, int64_t now_ms);
 bool wait_timer_observe(struct wait_timer *timer, const struct rollout_record *record,
                         int64_t now_ms);
 
-static inline bool wait_timer_has_expired(const struct wait_timer *timer, int64_t now_ms)
-{
-    return now_ms >= timer->deadline_ms;
-}
-
 #endif

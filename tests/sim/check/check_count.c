@@ -7,6 +7,8 @@
 
 #include <inttypes.h>
 
+#include "tests/helpers/raft.h"
+
 bool check_count_is_settled(struct world *world, struct sim_host *host)
 {
     const struct seen_host *seen = &checks_of(world)->hosts[host->number - 1];

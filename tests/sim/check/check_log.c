@@ -17,6 +17,7 @@
 #include <inttypes.h>
 
 #include "proto/base/mem.h"
+#include "tests/helpers/raft.h"
 
 static void take(struct world *world, const struct entry *entry, int64_t until_ns)
 {

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "proto/base/mem.h"
+#include "tests/helpers/store.h"
 
 #define LOOK_CHANCE 24      /* one of so many states */
 #define LOOK_CHANCE_SLOW 400    /* in a slow run, whose stores have megabytes */

@@ -9,6 +9,8 @@
 
 #include "cluster/peer/frame.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/frame.h"
+#include "tests/helpers/raft.h"
 
 /* ---- votes as they leave ---- */
 

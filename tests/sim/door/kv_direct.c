@@ -162,11 +162,8 @@ static enum err_code run_read(struct kv_direct *direct, struct kv_request *reque
         return store_range(store, &request->range, &request->arena, &request->result.range,
                            &request->revision, &request->err);
     case KV_LOOKUP:
-        return store_lookup(store, &request->lookup, &request->arena, &request->name,
-                            &request->revision, &request->err);
     case KV_LIST:
-        return store_list(store, &request->list, &request->arena, &request->listing,
-                          &request->revision, &request->err);
+        return store_read(store, request, 0);
     case KV_HISTORY_QUERY:
         if (request->query->must_be_final && request->query->times[0] > direct->clock)
             return err_set(&request->err, ERR_FUTURE, "that time is in the future");

@@ -8,6 +8,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 
 struct inode {
     uint64_t number;

@@ -14,6 +14,7 @@
 #include "cluster/platform/clock.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 
 #define SILENCE_NS (NET_SILENCE_MAX_MS * NS_PER_MS)
 #define LINGER_NS (NET_LINGER_MAX_MS * NS_PER_MS)

@@ -14,7 +14,7 @@
  * They are never lost or reordered in the middle of a stream. FRAMES: what raft must bear (messages
  * lost, doubled, out of order) cannot happen within a stream, so it is done to whole frames, as
  * they are written and before they become bytes of the stream. A hook, sim_net_on_frames, tells
- * where they end and which may be touched; cluster/peer/frame.h's frame_measure fits: it says that
+ * where they end and which may be touched; tests/helpers/frame.h's frame_measure fits: it says that
  * frames of messages may be, and nothing before or beside them.
  *
  * What is written between two advances is written at the time of the first.

@@ -2,6 +2,7 @@
 #include "tests/sim/door/sim_net_internal.h"
 
 #include "proto/base/check.h"
+#include "tests/helpers/chance.h"
 
 static bool chance(struct sim_net *sim, unsigned of_1000)
 {

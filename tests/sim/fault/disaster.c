@@ -18,6 +18,7 @@
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/frame.h"
 #include "tests/sim/fault/faults_internal.h"
 
 #define PATIENCE_NS (60 * NS_PER_S)

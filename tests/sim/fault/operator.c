@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/member/node_internal.h"
 #include "proto/base/mem.h"
 #include "tests/sim/check/checks.h"
 
@@ -149,7 +150,7 @@ static void submit(struct world *world, const struct raft_conf_change *what, str
             record_of(world, what->changes[i].id);
     world->change = change;
     if (!ask_for(world, host, change))
-        node_change_submit(host->node, &change->change);
+        changes_submit(&host->node->changes, &change->change);
 }
 
 static void submit_one(struct world *world, enum raft_change_type type, uint64_t id,

@@ -61,7 +61,7 @@ static bool poll_rollout(struct site *site, struct pipeline *pipeline, struct st
         return true;
     }
     (void)wait_timer_observe(&pipeline->timer, record, site->now_ms);
-    if (wait_timer_has_expired(&pipeline->timer, site->now_ms)) {
+    if (site->now_ms >= pipeline->timer.deadline_ms) {
         site->totals[SITE_TIMEOUTS]++;
         promises_require(site, rollout_view_phase(&change->view) != ROLLOUT_PHASE_BAKING,
                          "P6: a wait gives up during a bake");

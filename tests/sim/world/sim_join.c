@@ -145,7 +145,7 @@ void sim_join_ask(struct sim_host *host)
         (void)finish(host);
         return;
     }
-    int64_t next = sim_host_world_ns(host, opening_next_wake_ns(opening));
+    int64_t next = sim_host_world_ns(host, join_next_wake_ns(opening->join));
     host->due_ns = next < host->due_ns ? next : host->due_ns;
 }
 
@@ -173,7 +173,8 @@ bool sim_join_is_idle(const struct sim_host *host)
 void sim_join_end(struct sim_host *host)
 {
     struct sim_join *join = host->join;
-    opening_abandon(&join->opening);
+    join_abandon(join->opening.join);
+    join->opening.join = NULL;
     if (join->arrives)
         arrival_release(&join->arrival);
     join->arrives = false;

@@ -15,6 +15,7 @@
 #include "tests/sim/world/readers.h"
 
 #include "cluster/peer/frame.h"
+#include "tests/helpers/frame.h"
 
 #define CLUSTER_ID 0x5eed
 #define STEPS_AT_ONCE_MAX 200000    /* at one instant */

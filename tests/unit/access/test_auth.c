@@ -5,6 +5,7 @@
 
 #include "mvcc/store/store_internal.h"
 #include "proto/base/rand.h"
+#include "tests/helpers/store.h"
 
 #define HASH "$2b$04$abcdefghijklmnopqrstuu"
 #define NOBODY ((struct auth_client){0})

@@ -79,11 +79,6 @@ struct bytes rpc_header(const struct rpc_call *call, const char *name)
     return call->has_leader && !strcmp(name, "hasleader") ? bytes_of_text(call->has_leader)
                                                           : BYTES_EMPTY;
 }
-int64_t rpc_time_left(const struct rpc_call *call)
-{
-    (void)call;
-    return INT64_MAX;
-}
 size_t rpc_unsent(const struct rpc_call *call)
 {
     return call->unsent;

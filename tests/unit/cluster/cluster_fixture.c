@@ -146,7 +146,7 @@ void change_membership(enum raft_change_type type, const struct sim_host *host)
         .members = {.count = 1, .members = {sim_host_record(host->number)}},
         .done = on_changed};
     memcpy(change.members.members[0].address, host->address, sizeof host->address);
-    node_change_submit(await_leader()->node, &change);
+    changes_submit(&await_leader()->node->changes, &change);
     AWAIT(!change.done, PATIENCE_NS);
 }
 

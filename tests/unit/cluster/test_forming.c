@@ -11,6 +11,8 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/level.h"
+#include "tests/helpers/chance.h"
+#include "tests/helpers/generations.h"
 #include "tests/sim/door/sim_net.h"
 #include "tests/sim/world/sim_host.h"
 

@@ -9,6 +9,7 @@
 #include "cluster/membership/generations.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/generations.h"
 
 static struct disk *disk;       /* of the test's folder */
 

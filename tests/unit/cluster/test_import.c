@@ -12,6 +12,7 @@
 #include "mvcc/home/restore.h"
 #include "proto/base/limits.h"
 #include "proto/level.h"
+#include "tests/helpers/store.h"
 
 #define KEYS 100000
 

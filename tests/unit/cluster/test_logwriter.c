@@ -362,7 +362,9 @@ static void no_segment_is_prepared_after_the_stop(void **state)
     assert_true(wal_prepare_is_due(fixture->wal));
     logwriter_stop(&fixture->writer);
     logwriter_turn(&fixture->writer, 0);
-    assert_true(logwriter_is_idle(&fixture->writer));
+    const struct logwriter *writer = &fixture->writer;
+    assert_false(writer->flush || writer->must_flush || writer->commit_flush_ns);
+    assert_false(writer->prepare || writer->installing);
 }
 
 #define WRITER(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

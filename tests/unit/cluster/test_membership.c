@@ -197,7 +197,7 @@ static void test_members_are_found_by_name_or_id(void **state)
 static void test_the_wire(void **state)
 {
     (void)state;
-    struct membership membership, back = {0}, copy = {0};
+    struct membership membership, back = {0};
     struct buf encoded = {0}, again = {0};
     begin(&membership);
     struct raft_conf_state without = membership.configuration;
@@ -209,8 +209,6 @@ static void test_the_wire(void **state)
     assert_true(bytes_equal(buf_bytes(&encoded), buf_bytes(&again)));
     assert_true(membership_was_removed(&back, 2));
     assert_int_equal(back.index, 2);
-    membership_copy(&copy, &back);
-    assert_true(copy.removed != back.removed && membership_was_removed(&copy, 2));
 
     struct membership_context context = {
         .token = {7, UINT64_MAX}, .decided_on = 300, .count = 1, .members = {record(5)}}, decoded;
@@ -229,7 +227,6 @@ static void test_the_wire(void **state)
     buf_release(&again);
     membership_release(&membership);
     membership_release(&back);
-    membership_release(&copy);
 }
 
 /* M7; and a membership without a level is written as by programs that know none. */

@@ -1,9 +1,17 @@
 /* cluster/node: one member through its whole way, with workers and a clock that the test moves. */
 #include "tests/unit/cluster/node_fixture.h"
 
+#include "cluster/member/node_internal.h"
 #include "cluster/write/apply.h"
 
 #define NOTE_BYTES 21           /* of a revision of this member */
+
+/* Proposes an entry of any session and number as it is, as a member that failed over would. */
+static enum err_code node_propose_raw(struct node *node, struct blob *payload)
+{
+    return proposer_propose_again(&node->proposer, node->common.raft, payload,
+                                  clock_wall_ns(node->common.clock));
+}
 
 /* ---- the tests ---- */
 
@@ -34,12 +42,12 @@ static void nothing_is_visible_before_it_is_committed(void **state)
     struct fixture *fixture = *state;
     struct call call;
     put_now(fixture, "/a", "old");
-    node_hold_commit(fixture->node, true);
+    fixture->node->flow.hold_commit = true;
     submit_put(fixture, &call, "/a", "new");
     settle(fixture);
     assert_false(call.ended);
     assert_value(fixture, "/a", "old");
-    node_hold_commit(fixture->node, false);
+    fixture->node->flow.hold_commit = false;
     settle(fixture);
     assert_true(call.ended);
     assert_value(fixture, "/a", "new");
@@ -254,7 +262,7 @@ static void requests_end_when_they_are_cancelled_or_late(void **state)
     struct fixture *fixture = *state;
     struct call cancelled, late;
     put_now(fixture, "/a", "0");
-    node_hold_commit(fixture->node, true);
+    fixture->node->flow.hold_commit = true;
     submit_put(fixture, &cancelled, "/a", "1");
     submit_put(fixture, &late, "/a", "2");
     settle(fixture);
@@ -268,7 +276,7 @@ static void requests_end_when_they_are_cancelled_or_late(void **state)
     assert_true(late.ended);
     assert_int_equal(late.code, ERR_TIMEOUT);
     assert_string_equal(late.request.err.text, err_text(ERR_TIMEOUT));
-    node_hold_commit(fixture->node, false);
+    fixture->node->flow.hold_commit = false;
     settle(fixture);
     assert_value(fixture, "/a", "2");
     kv_request_release(&cancelled.request);
@@ -411,13 +419,13 @@ static void a_renewal_beats_the_expiry_behind_it(void **state)
     struct call call = {.request = {.kind = KV_LEASE_KEEP_ALIVE, .lease.id = 77, .done = on_done}};
     grant_now(fixture, 77, 5);
     put_leased(fixture, "/lock", 77);
-    node_hold_commit(fixture->node, true);
+    fixture->node->flow.hold_commit = true;
     sleep_through(fixture, 4 * NS_PER_S);
     kv_submit(node_kv(fixture->node), &call.request);
     settle(fixture);
     sleep_through(fixture, 3 * NS_PER_S);
     assert_false(call.ended);
-    node_hold_commit(fixture->node, false);
+    fixture->node->flow.hold_commit = false;
     settle(fixture);
     assert_ok(call.code);
     kv_request_release(&call.request);

@@ -77,7 +77,7 @@ static void admit(struct fixture *fixture, struct admission *admission)
     *admission = (struct admission){
         .change = {.change = {.count = 1, .changes = {{RAFT_CHANGE_ADD_LEARNER, learner.id}}},
                    .members = {.count = 1, .members = {learner}}, .done = on_admitted}};
-    node_change_submit(fixture->node, &admission->change);
+    changes_submit(&fixture->node->changes, &admission->change);
     settle(fixture);
 }
 

@@ -1,5 +1,6 @@
 /* A follower's proposals are repeated if they are lost, only then, and take effect once. */
 #include "cluster/peer/frame.h"
+#include "tests/helpers/frame.h"
 #include "tests/unit/cluster/cluster_fixture.h"
 
 #define LARGE_BYTES ((size_t)100 * KIB)

@@ -170,9 +170,9 @@ static void a_slow_holder_is_excluded_for_longer_each_time(void **state)
     static const int64_t seconds[] = {1, 2, 4, 8, 16, 32, 60, 60};
     struct sim_host *holder = new_holder(), *leader = await_leader();
     for (size_t i = 0; i < ARRAY_COUNT(seconds); i++) {
-        node_hold_commit(holder->node, true);
+        holder->node->flow.hold_commit = true;
         write_on(leader);
-        node_hold_commit(holder->node, false);
+        holder->node->flow.hold_commit = false;
         /* The write has waited until the holder's fresh grant expired, so it began READ_GRANT_NS
          * ago. The exclusion began when the holder had lagged for READ_LAG_MAX_NS. */
         int64_t excluded_ns = now_ns - READ_GRANT_NS + READ_LAG_MAX_NS;
@@ -238,7 +238,7 @@ static void a_new_leader_waits_for_a_member_that_its_log_marks(void **state)
     struct sim_host *leader = await_leader(), *missing = follower(1), *next = follower(2);
     struct membership_context context = {.lease_reader_added = missing->number};
     crash(missing);
-    node_hold_commit(leader->node, true);
+    leader->node->flow.hold_commit = true;
     common_update_membership(&leader->node->common, missing->number, &context);
     run_for(PROMPT_NS);
     crash(leader);

@@ -19,7 +19,7 @@ static int timeout_s(void (*play)(struct rollout_record *record, int second))
             .state = ROLLOUT_RUNNING};
         play(&record, second);
         (void)wait_timer_observe(&timer, &record, second * INT64_C(1000));
-        if (wait_timer_has_expired(&timer, second * INT64_C(1000)))
+        if (second * INT64_C(1000) >= timer.deadline_ms)
             return second;
     }
     return DAY_S;

@@ -1,7 +1,7 @@
 /* Positions in listings: an offset is found again in any handle of the directory, live and past. */
 #include "tests/unit/fs/op_file_fixture.h"
 
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 #define NAMES 2000
 

@@ -5,6 +5,7 @@
 #include <sys/file.h>
 
 #include "fs/lock/op_lock.h"
+#include "fs/lock/table.h"
 #include "fs/request/filesystem.h"
 #include "tests/sim/door/sim_mount.h"
 
@@ -100,7 +101,7 @@ static void test_ranges(void **state)
 
     assert_int_equal(sim_close(mount, &a), 0);
     assert_int_equal(sim_close(mount, &b), 0);
-    assert_int_equal(locks_count(mount->fs), 0);
+    assert_int_equal(mount->fs->locks->count, 0);
 }
 
 static void test_neighbours_of_two_handles(void **state)
@@ -123,7 +124,7 @@ static void test_neighbours_of_two_handles(void **state)
     assert_int_equal(set_lock(mount, &c, F_WRLCK, 6, 0, P2), 0);
     assert_int_equal(sim_close(mount, &b), 0);
     assert_int_equal(sim_close(mount, &c), 0);
-    assert_int_equal(locks_count(mount->fs), 0);
+    assert_int_equal(mount->fs->locks->count, 0);
 }
 
 static void test_close_ends_posix_locks(void **state)
@@ -140,7 +141,7 @@ static void test_close_ends_posix_locks(void **state)
     sim_release(mount, &b);                             /* as a reading handle ends, without FLUSH */
     assert_int_equal(set_lock(mount, &a, F_RDLCK, 3, 1, P1), 0);
     sim_release(mount, &a);
-    assert_int_equal(locks_count(mount->fs), 0);
+    assert_int_equal(mount->fs->locks->count, 0);
 }
 
 static void test_waiting_is_interrupted(void **state)
@@ -153,7 +154,7 @@ static void test_waiting_is_interrupted(void **state)
     assert_true(waiting->answered);
     assert_int_equal(sim_mount_wait(mount, waiting), -EINTR);
     assert_int_equal(set_lock(mount, &a, F_UNLCK, 0, 0, 1), 0);
-    assert_int_equal(locks_count(mount->fs), 0);        /* nobody was given it meanwhile */
+    assert_int_equal(mount->fs->locks->count, 0);        /* nobody was given it meanwhile */
     sim_release(mount, &a);
     sim_release(mount, &b);
 }
@@ -215,7 +216,7 @@ static void test_flock(void **state)
     sim_release(mount, &a);
     assert_int_equal(sim_mount_wait(mount, later), 0);
     sim_release(mount, &b);
-    assert_int_equal(locks_count(mount->fs), 0);
+    assert_int_equal(mount->fs->locks->count, 0);
 }
 
 /* No longer alone: no new locks, and those that wait are told. Unlocking works. */
@@ -230,10 +231,10 @@ static void test_not_alone(void **state)
     assert_int_equal(set_lock(mount, &a, F_WRLCK, 0, 0, 1), 0);
     assert_int_equal(take_flock(mount, &a, LOCK_UN, 1), 0);
     assert_int_equal(sim_mount_wait(mount, waiting), 0);
-    assert_int_equal(locks_count(mount->fs), 2);
+    assert_int_equal(mount->fs->locks->count, 2);
     sim_release(mount, &a);
     sim_release(mount, &b);
-    assert_int_equal(locks_count(mount->fs), 0);
+    assert_int_equal(mount->fs->locks->count, 0);
     fs_stop(mount->fs);
     sim_mount_expire_timers(mount);                     /* revokes the lease */
 }

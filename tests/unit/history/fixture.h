@@ -6,6 +6,7 @@
 
 #include "mvcc/store/store_internal.h"
 #include "proto/pieces.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/tree_fixture.h"
 
 #define PIECE_LEASE 9            /* holds a chunk from its upload until a file refers to it */

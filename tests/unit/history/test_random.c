@@ -6,6 +6,7 @@
 #include "proto/history_edit.h"
 #include "proto/level.h"
 #include "proto/revision_set.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/history/fixture.h"
 
 enum { STEPS = 150, REVISIONS_MAX = 4 * STEPS + 4, PIN_COUNT = 3 };

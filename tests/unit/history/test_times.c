@@ -1,6 +1,7 @@
 /* The selection of a revision by time (mvcc/history/times.h), where the leader's clock steps. */
-#include "proto/base/rand.h"
 #include "tests/unit/history/fixture.h"
+
+#include "tests/helpers/chance.h"
 
 #define YEAR (SECOND * 86400 * 365)
 #define NOW (50 * YEAR)

@@ -4,8 +4,8 @@
 #include <time.h>
 
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
 #include "proto/when.h"
+#include "tests/helpers/chance.h"
 #include "tests/test.h"
 
 #define EVE 1798070400LL /* 2026-12-24T00:00:00Z */

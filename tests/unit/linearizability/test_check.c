@@ -2,7 +2,7 @@
  * cannot: each planted history differs from a good one by what is named. */
 #include "tests/unit/linearizability/fixture.h"
 
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 /* ---- a search for an order ---- */
 

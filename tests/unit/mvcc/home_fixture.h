@@ -5,6 +5,7 @@
 #include "mvcc/home/home.h"
 #include "proto/base/hash.h"
 #include "proto/base/rand.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/store_fixture.h"
 #include "tests/sim/door/home_memory.h"
 

@@ -6,6 +6,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
+#include "tests/helpers/store.h"
 #include "tests/test.h"
 
 #define B(text) BYTES_LITERAL(text)

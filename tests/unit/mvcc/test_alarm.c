@@ -1,6 +1,7 @@
 /* mvcc/alarm: what an entry that raises the alarm refuses to those behind it, and that it is state. */
 #include "mvcc/store/store_internal.h"
 #include "proto/base/limits.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 static int setup(void **state)

@@ -2,7 +2,7 @@
 #include "mvcc/backend/batch.h"
 
 #include "mvcc/index/index.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/test.h"
 
 #define KEYS 200

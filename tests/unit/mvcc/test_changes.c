@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/test.h"
 
 #define CHANGES_MAX 6000

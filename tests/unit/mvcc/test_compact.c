@@ -5,7 +5,7 @@
 
 #include "mvcc/index/index.h"
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 #define KEYS 40

@@ -5,6 +5,7 @@
 
 #include "mvcc/store/store_internal.h"
 #include "proto/base/rand.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 #define SEEDS test_repetitions(6, 100)

@@ -5,7 +5,7 @@
 #include <pthread.h>
 
 #include "proto/base/check.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 #define COPIES test_repetitions(12, 50)
 #define ENTRIES_AHEAD 240               /* of a checkpoint: each copy meets the writer at work */

@@ -3,7 +3,7 @@
 
 #include "mvcc/store/lease.h"
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 #define S 1000000000LL
 

@@ -3,6 +3,7 @@
 #include "tests/unit/mvcc/tree_fixture.h"
 
 #include "proto/base/limits.h"
+#include "tests/helpers/store.h"
 
 static enum err_code apply_lease(struct tree *tree, enum entry_request_kind kind, int64_t id,
                                  int64_t ttl_s, raft_index renewed)

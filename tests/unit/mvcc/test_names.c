@@ -5,7 +5,8 @@
 #include <stdatomic.h>
 
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
+#include "tests/helpers/store.h"
 
 static void a_key_makes_its_directories(void **state)
 {

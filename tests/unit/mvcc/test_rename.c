@@ -2,6 +2,7 @@
 #include "tests/unit/mvcc/tree_fixture.h"
 
 #include "proto/base/limits.h"
+#include "tests/helpers/store.h"
 
 #define RENAME(one, two, ...) ((struct kv_rename){.from = B(one), .to = B(two), ##__VA_ARGS__})
 

@@ -2,7 +2,7 @@
 #include "mvcc/backend/row_cache.h"
 
 #include "proto/base/hash.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/test.h"
 
 #define KEYS 50000              /* more than there are places */

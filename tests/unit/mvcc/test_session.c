@@ -3,6 +3,7 @@
 
 #include "mvcc/index/session.h"
 #include "proto/base/limits.h"
+#include "tests/helpers/store.h"
 
 /* ---- sessions by themselves ---- */
 

@@ -3,6 +3,7 @@
  * the same hash. */
 #include "mvcc/store/store.h"
 
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/store_model.h"
 
 #define ENTRIES_MAX 5000

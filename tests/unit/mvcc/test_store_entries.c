@@ -2,6 +2,7 @@
  * values with several owners, opening, checkpoints; and the example of mvcc/FORMAT. */
 #include "mvcc/backend/batch.h"
 #include "mvcc/index/index.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 struct world {
@@ -312,11 +313,10 @@ static void test_sorts_and_filters(void **state)
     assert_false(result.more);
 }
 
-static void test_times_and_versions(void **state)
+static void test_times(void **state)
 {
     struct world *world = *state;
     kv_time time;
-    struct kv_item item;
     fixture_put(world->store, B("/a"), B("1"));
     fixture_put(world->store, B("/a"), B("2"));
     fixture_delete(world->store, B("/a"));
@@ -325,12 +325,8 @@ static void test_times_and_versions(void **state)
     assert_int_equal(time, 2000);
     assert_err(store_time(world->store, 1, &time, NULL), NOT_FOUND);
     assert_err(store_time(world->store, 6, &time, NULL), NOT_FOUND);
-    assert_ok(store_get_version(world->store, B("/a"), 2, &world->arena, &item, NULL));
-    assert_bytes_equal(item.value, B("1"));
-    assert_err(store_get_version(world->store, B("/a"), 4, &world->arena, &item, NULL), NOT_FOUND);
     assert_int_equal(fixture_compact(world->store, 4), ERR_OK);
     fixture_walk(world->store, 4);
-    assert_err(store_get_version(world->store, B("/a"), 2, &world->arena, &item, NULL), COMPACTED);
     assert_ok(store_time(world->store, 4, &time, NULL));
     assert_int_equal(time, 3000);
     assert_int_equal(fixture_compact(world->store, 5), ERR_OK);
@@ -673,7 +669,7 @@ int main(void)
         TEST(test_figure_comes_before_the_walk_ends),
         TEST(test_floor_changed_a_key_twice), TEST(test_batches_do_not_matter),
         TEST(test_sorts_and_filters),
-        TEST(test_times_and_versions), TEST(test_value_with_owners), TEST(test_told_again),
+        TEST(test_times), TEST(test_value_with_owners), TEST(test_told_again),
         TEST(test_entries_without_effect), TEST(test_configuration), TEST(test_changes),
         TEST(test_names_above_come_and_go), TEST(test_a_move_is_noted),
         TEST(test_wrong_identity), cmocka_unit_test(test_empty_is_not_created),

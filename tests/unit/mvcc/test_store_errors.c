@@ -5,6 +5,7 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/meta.h"
 #include "proto/piece_edit.h"
+#include "tests/helpers/store.h"
 
 #define LEASE 5
 #define SESSION 2 /* the index of the entry that opens it */

@@ -1,6 +1,7 @@
 /* Each call of the backend fails once: what the store was asked says IO and nothing worse, and what was
  * written before is whole when it is opened again. */
 #include "mvcc/backend/batch.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 #define STEPS 15

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 /* LevelDB and what it is built on are not compiled with the sanitizer, which therefore does not see how
@@ -66,15 +67,12 @@ static void read_names(struct store *store)
     struct kv_lookup lookup = {.directory = B("/"), .name = B("k0")};
     struct kv_list_result result;
     struct kv_name name;
-    struct kv_item item;
     kv_rev revision;
     enum err_code code = store_list(store, &list, &arena, &result, &revision, NULL);
     CHECK(code == ERR_OK || code == ERR_NOT_FOUND);
     if (!code && result.count) {
         CHECK(result.count == KEYS);
         read_listed(store, revision, result.names[0].mod_revision);
-        code = store_get_version(store, B("/k0"), result.names[0].mod_revision, &arena, &item, NULL);
-        CHECK(code == ERR_OK || code == ERR_COMPACTED);
     }
     code = store_lookup(store, &lookup, &arena, &name, &revision, NULL);
     CHECK(code == ERR_OK || code == ERR_NOT_FOUND);

@@ -4,7 +4,7 @@
 
 #include "mvcc/index/index.h"
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/unit/mvcc/tree_fixture.h"
 
 #define SMALL (VALUE_INLINE_MAX + 1)      /* the smallest value with a row of its own */

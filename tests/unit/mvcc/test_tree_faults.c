@@ -2,6 +2,8 @@
  * the right thing; nothing else, and nothing leaks. */
 #include "tests/unit/mvcc/tree_fixture.h"
 
+#include "tests/helpers/store.h"
+
 /* A backend in front of another whose nth read fails. Iterators count their moves. */
 struct faulty {
     struct backend base;

@@ -17,6 +17,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 #include "proto/level.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/mvcc/home_fixture.h"
 
 #define SIZE ((size_t)10000)

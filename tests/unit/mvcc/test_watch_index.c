@@ -1,7 +1,7 @@
 /* mvcc/watch_index: every key is found by whoever watches it, against a list that is looked through. */
 #include "mvcc/watch/watch_index.h"
 
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/test.h"
 
 #define PATTERNS 300

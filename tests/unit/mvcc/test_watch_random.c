@@ -8,7 +8,7 @@
 
 #include "proto/base/hash.h"
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 #define STEPS 500
 #define LISTENERS 20

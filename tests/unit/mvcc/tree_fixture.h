@@ -10,6 +10,7 @@
 #include "proto/base/check.h"
 #include "proto/kv_pb.h"
 #include "proto/meta.h"
+#include "tests/helpers/store.h"
 
 #define B(text) BYTES_LITERAL(text)
 #define TREE_CLUSTER 77

@@ -293,6 +293,7 @@ static inline int raw_read(int fd, struct buf *to)
 struct hall {
     struct net *net;
     struct net_listener *listener;
+    uint16_t port;
     char address[80];
     struct end *ends;                   /* taken in the order of coming */
     size_t count, size;
@@ -326,18 +327,33 @@ static inline bool hall_accepted(void *context, struct net_stream *stream, struc
     return !hall->refuses;
 }
 
-static inline void hall_open(struct hall *hall, struct net *net, const char *host, size_t size)
+/* Listens at a free port of host. */
+static inline enum err_code hall_listen(struct hall *hall, struct net *net, const char *host,
+                                        size_t size, struct err *err)
 {
     struct net_acceptor acceptor = {hall_accepted, hall};
-    struct err err = {0};
+    struct sockaddr_in6 bound = {0}; /* IPv4 has its port at the same place */
     char address[64];
     snprintf(address, sizeof(address), "%s:0", host);
+    int fd = open("/dev/null", O_RDONLY); /* the lowest free descriptor, which the listener takes */
+    close(fd);
+    enum err_code code = net_listen(net, address, &acceptor, &hall->listener, err);
+    if (code)
+        return code;
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound)}), 0);
+    hall->port = ntohs(bound.sin6_port);
     hall->net = net;
     hall->ends = calloc(size, sizeof(*hall->ends));
     hall->size = size;
-    if (net_listen(net, address, &acceptor, &hall->listener, &err) != ERR_OK)
+    snprintf(hall->address, sizeof(hall->address), "%s:%u", host, hall->port);
+    return ERR_OK;
+}
+
+static inline void hall_open(struct hall *hall, struct net *net, const char *host, size_t size)
+{
+    struct err err = {0};
+    if (hall_listen(hall, net, host, size, &err) != ERR_OK)
         fail_msg("%s", err.text);
-    snprintf(hall->address, sizeof(hall->address), "%s:%u", host, net_uv_port(hall->listener));
 }
 
 /* Everyone in it has had its closed. */

@@ -7,6 +7,7 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/level.h"
+#include "tests/helpers/frame.h"
 #include "tests/sim/door/sim_net.h"
 #include "tests/test.h"
 

@@ -4,7 +4,8 @@
 #include "cluster/peer/frame.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
+#include "tests/helpers/frame.h"
 
 static const struct frame_header ids = {
     .kind = FRAME_OWN, .cluster_id = 0xc1, .from = 0xa1, .to = 0xb1};
@@ -343,7 +344,7 @@ static void test_refused(void **state)
     struct buf buf = {0};
     char text[ERR_TEXT_SIZE];
     uint32_t why;
-    frame_refused_encode(&ids, 7, "this is member 1", &buf);
+    frame_refused_encode(&ids, 7, "this is member 1", BYTES_EMPTY, &buf);
     assert_ok(frame_refused_decode(bytes_skip(buf_bytes(&buf), FRAME_HEADER_SIZE), &why, text));
     assert_int_equal(why, 7);
     assert_string_equal(text, "this is member 1");

@@ -55,17 +55,11 @@ static void test_every_address_of_ipv6_is_every_address(void **state)
     struct fixture *fixture = *state;
     struct hall hall = {0};
     struct end end = {0};
-    struct net_acceptor acceptor = {hall_accepted, &hall};
     struct err err;
     char address[64];
-    hall.ends = calloc(1, sizeof(*hall.ends));
-    hall.size = 1;
-    hall.net = fixture->net;
-    if (net_listen(fixture->net, "[::]:0", &acceptor, &hall.listener, &err) != ERR_OK) {
-        free(hall.ends);
+    if (hall_listen(&hall, fixture->net, "[::]", 1, &err) != ERR_OK)
         test_lacks("IPv6");
-    }
-    snprintf(address, sizeof(address), "127.0.0.1:%u", net_uv_port(hall.listener));
+    snprintf(address, sizeof(address), "127.0.0.1:%u", hall.port);
     end_connect(&end, fixture->net, address);
     RUN_UNTIL(fixture, hall.count && end.connected);
     assert_memory_equal(net_address(fixture->net, hall.ends[0].stream), "127.0.0.1:", 10);
@@ -466,7 +460,7 @@ static void test_what_was_written_while_connecting_is_sent_after_a_close(void **
     struct end end = {0}, name = {0};
     char address[64];
     hall_open(&hall, fixture->net, "127.0.0.1", 2);
-    snprintf(address, sizeof(address), "second.test:%u", net_uv_port(hall.listener));
+    snprintf(address, sizeof(address), "second.test:%u", hall.port);
     end_connect(&end, fixture->net, hall.address);
     end_connect(&name, fixture->net, address);
     assert_ok(end_send(&end, "hello"));

@@ -134,7 +134,7 @@ static void test_the_addresses_of_a_name_are_tried_in_turn(void **state)
     for (size_t i = 0; i < 2; i++) {
         struct end end = {0};
         snprintf(address, sizeof(address), "%s:%u", i ? "both.test" : "second.test",
-                 net_uv_port(hall.listener));
+                 hall.port);
         end_connect(&end, fixture->net, address);
         assert_ok(end_send(&end, "hello"));
         RUN_UNTIL(fixture, hall.count == i + 1 && hall.ends[i].in.size == 5);
@@ -164,14 +164,14 @@ static void test_a_silent_address_does_not_hide_the_next(void **state)
     char address[64];
     hall_open(&hall, fixture->net, "127.0.0.1", 1);
     struct sockaddr_in at = {.sin_family = AF_INET,
-                             .sin_port = htons(net_uv_port(hall.listener)),
+                             .sin_port = htons(hall.port),
                              .sin_addr.s_addr = inet_addr("127.0.0.9")};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     int waiting = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof(at)), 0);
     assert_int_equal(listen(fd, 0), 0);
     assert_int_equal(connect(waiting, (struct sockaddr *)&at, sizeof(at)), 0);
-    snprintf(address, sizeof(address), "second.test:%u", net_uv_port(hall.listener));
+    snprintf(address, sizeof(address), "second.test:%u", hall.port);
     end_connect(&end, fixture->net, address);
     RUN_UNTIL(fixture, end.connected && hall.count);
     assert_true(end.lost_ms >= 200); /* the turn of the first address */
@@ -190,7 +190,7 @@ static void test_a_name_is_looked_up_once_for_all_who_ask(void **state)
     struct end ends[4] = {{0}};
     char address[64];
     hall_open(&hall, fixture->net, "127.0.0.1", 4);
-    snprintf(address, sizeof(address), "gate.test:%u", net_uv_port(hall.listener));
+    snprintf(address, sizeof(address), "gate.test:%u", hall.port);
     for (int i = 0; i < 4; i++)
         end_connect(&ends[i], fixture->net, address);
     gate_await(1);
@@ -214,7 +214,7 @@ static void test_a_late_answer_is_for_the_next_who_asks(void **state)
     struct end late = {0}, other = {0}, end = {0}, fresh = {0};
     char address[64];
     hall_open(&hall, fixture->net, "127.0.0.1", 2);
-    snprintf(address, sizeof(address), "gate.test:%u", net_uv_port(hall.listener));
+    snprintf(address, sizeof(address), "gate.test:%u", hall.port);
     end_connect(&late, fixture->net, address);
     RUN_UNTIL(fixture, late.closed);
     assert_non_null(strstr(late.text, "no answer"));
@@ -243,7 +243,7 @@ static void test_a_late_answer_is_kept_although_a_stream_has_joined(void **state
     struct end first = {0}, joined = {0}, next = {0};
     char address[64];
     hall_open(&hall, fixture->net, "127.0.0.1", 2);
-    snprintf(address, sizeof(address), "gate.test:%u", net_uv_port(hall.listener));
+    snprintf(address, sizeof(address), "gate.test:%u", hall.port);
     end_connect(&first, fixture->net, address);
     end_finish(fixture, &first);
     end_connect(&joined, fixture->net, address);
@@ -413,11 +413,11 @@ static void test_a_name_is_listened_at_on_all_its_addresses_here(void **state)
     char address[64];
     hall_open(&hall, fixture->net, "many.test", 3);
     for (int i = 0; i < 3; i++) {
-        snprintf(address, sizeof(address), "127.0.0.%d:%u", 3 + i, net_uv_port(hall.listener));
+        snprintf(address, sizeof(address), "127.0.0.%d:%u", 3 + i, hall.port);
         end_connect(&ends[i], fixture->net, address);
     }
     hall_open(&foreign, fixture->net, "foreign.test", 1);
-    snprintf(address, sizeof(address), "127.0.0.1:%u", net_uv_port(foreign.listener));
+    snprintf(address, sizeof(address), "127.0.0.1:%u", foreign.port);
     end_connect(&ends[3], fixture->net, address);
     RUN_UNTIL(fixture, hall.count == 3 && foreign.count == 1);
     for (int i = 0; i < 4; i++) {
@@ -441,7 +441,7 @@ static void test_strangers_do_not_take_the_last_descriptors(void **state)
     end_connect(&end, fixture->net, hall.address);
     RUN_UNTIL(fixture, hall.count && end.connected);
     for (int i = 0; i < STRANGERS; i++)
-        strangers[i] = raw_connect(net_uv_port(hall.listener));
+        strangers[i] = raw_connect(hall.port);
     getrlimit(RLIMIT_NOFILE, &limit);
     small = limit;
     small.rlim_cur = (rlim_t)strangers[STRANGERS - 1] + 1 + ROOM + NET_DESCRIPTORS_RESERVED;
@@ -480,7 +480,7 @@ static void test_out_of_descriptors_those_who_come_wait(void **state)
     struct rlimit limit, none;
     struct hall hall = {0};
     hall_open(&hall, fixture->net, "127.0.0.1", 1);
-    int stranger = raw_connect(net_uv_port(hall.listener));
+    int stranger = raw_connect(hall.port);
     getrlimit(RLIMIT_NOFILE, &limit);
     none = limit;
     none.rlim_cur = (rlim_t)stranger + 1;

@@ -2,6 +2,8 @@
  * one: test_peer_faults.c. */
 #include "tests/unit/peer/peer_fixture.h"
 
+#include "cluster/peer/peer_internal.h"
+
 /* --- messages --------------------------------------------------------------------------------- */
 
 static void test_connect(void **state)
@@ -271,7 +273,7 @@ static void test_back_pressure(void **state)
 static void test_no_memory(void **state)
 {
     (void)state;
-    struct mem *mem = peers_mem(members[1].peers);
+    struct mem *mem = &members[1].peers->mem;
     mem->fail_at = mem->calls + 1;
     send_message(1, 2, RAFT_MSG_SNAP, 1);
     send_message(1, 2, RAFT_MSG_HEARTBEAT, 2);

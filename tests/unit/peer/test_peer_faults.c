@@ -3,7 +3,7 @@
 #include "tests/unit/peer/stranger.h"
 
 #include "proto/base/crc32c.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/unit/raft/message_types.h"
 
 /* --- hellos that are wrong -------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 
 #include "cluster/peer/pacer.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/chance.h"
 
 #define KIND (PEER_KIND_OWN + 1)
 

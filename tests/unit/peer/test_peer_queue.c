@@ -4,7 +4,7 @@
 #include "cluster/peer/frame.h"
 #include "cluster/peer/peer_queue.h"
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 static struct mem mem;
 static struct peer_queue queue;

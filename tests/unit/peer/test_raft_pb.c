@@ -3,8 +3,8 @@
 
 #include "cluster/peer/raft_pb.h"
 #include "proto/base/limits.h"
-#include "proto/base/rand.h"
 #include "proto/schema/raft.pb-c.h"
+#include "tests/helpers/chance.h"
 
 #define RANDOM_ROUNDS 3000
 #define ENTRIES_MAX 6

@@ -160,7 +160,7 @@ static void cursor_fails_once_and_for_good(void **state)
     buf_append_varint(&buf, 300);
     struct cursor cursor = cursor_of(buf_bytes(&buf));
     assert_int_equal(cursor_le32(&cursor), 7);
-    assert_int_equal(cursor_be64(&cursor), 9);
+    assert_int_equal(get_be64(cursor_take(&cursor, 8).data), 9);
     assert_int_equal(cursor_varint(&cursor), 300);
     assert_false(cursor.failed);
     assert_int_equal(cursor_u8(&cursor), 0);

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 
 #include "proto/layout.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 #define ALPHABET "a./%_@+0\x00\xff%25EeFfSs -s"
 

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/helpers/raft.h"
 #include "tests/script/raft_print.h"
 #include "tests/unit/raft/message_types.h"
 

@@ -6,7 +6,8 @@
 
 #include "cluster/raft/raft.h"
 #include "proto/base/check.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
+#include "tests/helpers/raft.h"
 #include "tests/script/raft_storage.h"
 
 #define ENTRIES_MAX 4

@@ -7,11 +7,12 @@
 
 #include <inttypes.h>
 
+#include "tests/helpers/chance.h"
+#include "tests/helpers/raft.h"
 #include "tests/script/raft_print.h"
 #include "cluster/raft/raft.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
-#include "proto/base/rand.h"
 #include "tests/script/raft_storage.h"
 
 #define NODES 5

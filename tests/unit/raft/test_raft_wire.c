@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "cluster/raft/raft.h"
+#include "tests/helpers/raft.h"
 
 #define BYTES(...) bytes_of((const uint8_t[]){__VA_ARGS__}, sizeof((const uint8_t[]){__VA_ARGS__}))
 

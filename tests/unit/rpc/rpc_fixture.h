@@ -8,7 +8,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include "cluster/rpc/rpc.h"
+#include "cluster/rpc/rpc_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -58,7 +58,8 @@ static void on_begin(struct rpc_call *call)
 {
     seen.begun++;
     seen.call = call;
-    seen.time_left = rpc_time_left(call);
+    seen.time_left =
+        call->deadline_ms == INT64_MAX ? INT64_MAX : call->deadline_ms - call->rpc->now_ms;
     struct bytes token = rpc_header(call, "token");
     (void)snprintf(seen.token, sizeof(seen.token), "%.*s", (int)token.size,
                    token.data ? (const char *)token.data : "");

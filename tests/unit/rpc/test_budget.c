@@ -41,19 +41,23 @@ static void test_shared_blob_counts_once(void **state)
     (void)state;
     struct budget *budget = budget_new(LIMIT, on_wake, NULL);
     struct blob *blob = blob_new(MIB);
-    struct holder holders[2];
+    struct holder holders[2], other;
+    join(budget, &other, 0);
     for (size_t i = 0; i < 2; i++) {
         join(budget, &holders[i], 0);
         budget_hold(&holders[i].share, blob);
     }
     for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(budget_used(budget), MIB);
+        budget_set(&other.share, &other.charged, LIMIT - MIB - 1);
+        assert_false(budget_is_full(&other.share));
+        budget_set(&other.share, &other.charged, LIMIT - MIB);
+        assert_true(budget_is_full(&other.share));
         budget_drop(&holders[i].share, blob);
         budget_leave(&holders[i].share);
     }
-    assert_int_equal(budget_used(budget), 0);
+    budget_leave(&other.share);
     blob_unref(blob);
-    budget_free(budget);
+    budget_free(budget); /* it CHECKs that no charge is left */
 }
 
 static bool is_absent(struct budget_share *share)
@@ -141,7 +145,6 @@ static void test_calls_wait_for_the_budget(void **state)
     assert_message(request, bytes_of(text, sizeof(text)));
     assert_string_equal(response->grpc_status, "0");
     client_close(&client);
-    assert_int_equal(budget_used(budget), 0);
     budget_free(budget);
 }
 

@@ -207,12 +207,20 @@ static int teardown(void **state)
     return 0;
 }
 
+static size_t count_connected(void)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < CLIENTS; i++)
+        count += clients[i].stream != NULL;
+    return count;
+}
+
 /* ---- tests ---- */
 
 static void test_calls(void **state)
 {
     (void)state;
-    assert_int_equal(rpc_server_connections(server), CLIENTS);
+    assert_int_equal(count_connected(), CLIENTS);
     for (size_t i = 0; i < CLIENTS; i++)
         for (size_t j = 0; j < ASKS; j++)
             ask(i, j, "/t/Echo", true);
@@ -234,7 +242,7 @@ static void test_client_vanishes(void **state)
     sim_net_reset(sim, 2, 1);
     run_for(100);
     assert_int_equal(ended, 1);
-    assert_int_equal(rpc_server_connections(server), CLIENTS - 1);
+    assert_int_equal(count_connected(), CLIENTS - 1);
 }
 
 /* What is sent outside of a callback leaves with the next flush; a client that does not take it
@@ -270,7 +278,7 @@ static void test_stop(void **state)
     struct rpc_call *second = held;
     rpc_server_close(server, 500, on_server_closed);
     run_for(100);
-    assert_int_equal(rpc_server_connections(server), 2); /* the third has no call */
+    assert_int_equal(count_connected(), 2); /* the third has no call */
     rpc_finish(second, GRPC_OK, NULL);
     run_for(100);
     assert_int_equal(ended, 1);
@@ -289,7 +297,7 @@ static void test_silent_client(void **state)
     struct net_handler handler = {&events, &silent};
     assert_ok(net_connect(silent.net, "member", &handler, &silent.stream, NULL));
     run_for(100);
-    assert_int_equal(rpc_server_connections(server), CLIENTS + 1);
+    assert_non_null(silent.stream);
     run_for(32000);
     assert_null(silent.stream);
 }

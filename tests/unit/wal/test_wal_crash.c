@@ -2,6 +2,8 @@
  * disk in turn. What a flush had confirmed comes back, and nothing that was never appended. */
 #include "tests/unit/wal/wal_model.h"
 
+#include "tests/helpers/chance.h"
+
 struct run {
     struct sim_disk *sim;
     struct wal *wal;

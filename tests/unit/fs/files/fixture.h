@@ -17,6 +17,7 @@
 
 #include "fs/request/filesystem.h"
 #include "proto/base/rand.h"
+#include "tests/helpers/store.h"
 #include "tests/unit/fs/op_file_fixture.h"
 
 /* The ids of two simulated processes, the same as P1 and P2. */

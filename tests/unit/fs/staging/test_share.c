@@ -5,7 +5,7 @@
 
 #include "fs/open/handles.h"
 #include "proto/base/mem.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 
 static struct shares *shares_of(const struct sim_mount *mount)
 {

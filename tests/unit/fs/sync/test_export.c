@@ -5,6 +5,7 @@
 #include "fs/sync/export.h"
 #include "proto/acl.h"
 #include "proto/pieces.h"
+#include "tests/helpers/chance.h"
 #include "tests/sim/door/kv_direct.h"
 
 struct rig {

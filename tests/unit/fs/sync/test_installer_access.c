@@ -13,7 +13,7 @@
 #include <sys/xattr.h>
 
 #include "fs/sync/install_state.h"
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/unit/fs/sync/installer_fixture.h"
 
 #define USER 7

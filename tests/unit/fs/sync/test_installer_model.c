@@ -2,7 +2,7 @@
  * SEED repeats a run. */
 #include <inttypes.h>
 
-#include "proto/base/rand.h"
+#include "tests/helpers/chance.h"
 #include "tests/unit/fs/sync/installer_fixture.h"
 
 /* The paths that a tree may have, parents first, each with the index of its parent or -1. */

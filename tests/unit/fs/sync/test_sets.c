@@ -10,6 +10,7 @@
 #include "fs/sync/objects.h"
 #include "fs/sync/scope.h"
 #include "fs/sync/stored_sets.h"
+#include "tests/helpers/chance.h"
 
 static enum err_code apply(struct file_set **set, struct file_edits *edits)
 {

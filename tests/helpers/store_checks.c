@@ -13,6 +13,7 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
+#include "tests/helpers/store.h"
 
 struct walker {
     struct store *store;

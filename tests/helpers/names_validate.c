@@ -4,6 +4,7 @@
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/system.h"
 #include "proto/base/mem.h"
+#include "tests/helpers/store.h"
 
 struct expected {
     struct bytes key;
