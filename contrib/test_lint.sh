@@ -109,7 +109,13 @@ rm new.h
 # A function without a caller is a finding in any file. Its declaration, a comment and a string are no callers.
 printf '/* in_old() */\nconst char *name = "in_old()";\n' >callers.h
 wants 1 ''
-says '^old.c:2: nothing uses the function in_old$'
+says '^old.c:2: the program does not use the function in_old$'
+# Nor is a test.
+mkdir tests
+git show HEAD:callers.h >tests/callers.h
+wants 1 ''
+says '^old.c:2: the program does not use the function in_old$'
+rm -r tests
 git checkout -q callers.h
 
 # A warning of the build is a finding in any file.
