@@ -95,9 +95,10 @@ fleet-kills: all $(MOUNT_HELPERS)
 power-soak: all $(check_PROGRAMS) $(check_DATA)
 	$(soak) power $(ROUNDS) '$(abs_top_builddir)/power-soak.count'
 
-# make upgrade-check: members and clients of each release and of this program in one cluster. The old programs are
-# built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
-RELEASES = 7c238c9 b54eea7 1e8569d 37763fe f22810d 07ce177c 13e14e7b 9fc1aeb6 74dea5a2 bc36dc3f 308b9fe1 64a29e46 7e4bf599
+# make upgrade-check: members and clients of this program in one cluster with those of 0.8, the oldest release that it
+# serves, and of the previous release. The old programs are built from the history, once. RELEASES=COMMIT selects
+# another; OLD_CONCORDFS=/path/to/concordfs names an existing one.
+RELEASES = 9fc1aeb6 7e4bf599
 OLD_CONCORDFS = $(RELEASES:%=released-%/concordfs)
 upgrade_test = CI=true $(unhurried)
 EXTRA_DIST += tests/released/build

@@ -17,9 +17,6 @@ on() { # HOST COMMAND ARGUMENT..
 
 # shellcheck disable=SC2317
 has_pieces() { [ "$(on a get --prefix --keys-only .concordfs/piece/ | grep -c .)" -eq "$1" ]; }
-# shellcheck disable=SC2317
-has_level() { [ "$(on c status | sed -n 's/^level: //p')" -ge 4 ]; }
-until_true "the level rises" has_level
 
 # Open files that another host removes or replaces. The large one exceeds the memory for copies.
 head -c 40M /dev/urandom >"$work/large"

@@ -6,8 +6,7 @@ known_level() { # PROGRAM
     level=$("$1" status "$work/level" | sed -n 's/^level: //p')
     "$1" stop "$work/level"
     rm -rf "$work/level"
-    echo "${level:-0}"
+    echo "$level"
 }
 old_level=$(known_level "$old") && new_level=$(known_level "$new") || exit 1
 old_refusal="the cluster uses level $new_level"
-[ "$old_level" != 0 ] || old_refusal="the store has format 3"
