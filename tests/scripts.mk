@@ -184,6 +184,7 @@ SHORT_TESTS = \
 	tests/mount/58-etcdctl.sh \
 	tests/mount/59-users.sh \
 	tests/mount/60-mounted-backup.sh \
+	tests/mount/61-held-level.sh \
 	tests/mount/61-names.sh \
 	tests/mount/65-large.sh \
 	tests/mount/67-signals.sh \

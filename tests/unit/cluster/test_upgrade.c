@@ -57,17 +57,23 @@ static void a_member_that_is_alone_raises_its_level_at_once(void **state)
     assert_int_equal(level_of(fixture), LEVEL_KNOWN);
 }
 
+static enum err_code commit(struct fixture *fixture, struct kv_op op)
+{
+    struct call call = {.request = {.kind = KV_TXN, .privileged = true, .done = on_done}};
+    call.request.txn = (struct kv_txn){.success = &op, .success_count = 1};
+    kv_submit(node_kv(fixture->node), &call.request);
+    settle(fixture);
+    assert_true(call.ended);
+    kv_request_release(&call.request);
+    return call.code;
+}
+
 static void pin_level(struct fixture *fixture, const char *value)
 {
     struct kv_op put = {
         .kind = KV_OP_PUT,
         .put = {.key = BYTES_LITERAL(LEVEL_PIN_KEY), .value = bytes_of_text(value)}};
-    struct call call = {.request = {.kind = KV_TXN, .privileged = true, .done = on_done}};
-    call.request.txn = (struct kv_txn){.success = &put, .success_count = 1};
-    kv_submit(node_kv(fixture->node), &call.request);
-    settle(fixture);
-    assert_ok(call.code);
-    kv_request_release(&call.request);
+    assert_ok(commit(fixture, put));
 }
 
 /* The member is killed after each change, so the setting is then only in the log. Neither an
@@ -87,6 +93,56 @@ static void the_level_rises_only_up_to_its_pin(void **state)
         kill_and_start(fixture, LEVEL_KNOWN);
         assert_int_equal(level_of(fixture), steps[i].level);
     }
+}
+
+static bool is_held(const struct fixture *fixture)
+{
+    struct kv_status status;
+    kv_status_get(node_kv(fixture->node), &status);
+    return status.is_level_held;
+}
+
+/* Restarts with the current program, and submits a put before the log is applied. */
+static enum err_code put_during_start(struct fixture *fixture)
+{
+    struct call call;
+    node_abandon(fixture->node);
+    lose_what_is_not_durable(fixture);
+    fixture->level = LEVEL_KNOWN;
+    start_only(fixture);
+    assert_false(is_held(fixture));
+    submit_put(fixture, &call, "/early", "1");
+    settle(fixture);
+    assert_true(call.ended);
+    kv_request_release(&call.request);
+    return call.code;
+}
+
+static void a_write_waits_for_the_rise(void **state)
+{
+    struct fixture *fixture = *state;
+    put_now(fixture, "/a", "1");
+    assert_ok(put_during_start(fixture));
+    assert_int_equal(level_of(fixture), LEVEL_KNOWN);
+}
+
+/* The limit is only in the log, so the first put is waiting when the member learns of it. */
+static void a_held_level_refuses_writes_until_it_is_deleted(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct bytes key = BYTES_LITERAL("/a"), limit = BYTES_LITERAL(LEVEL_PIN_KEY);
+    put_now(fixture, "/a", "1");
+    pin_level(fixture, "4");
+    assert_err(put_during_start(fixture), READ_ONLY);
+    assert_true(is_held(fixture));
+    assert_value(fixture, "/a", "1");
+    assert_ok(commit(fixture, (struct kv_op){.kind = KV_OP_RANGE, .range.key = key}));
+    assert_err(commit(fixture, (struct kv_op){.kind = KV_OP_DELETE, .del.key = key}), READ_ONLY);
+    assert_ok(commit(fixture, (struct kv_op){.kind = KV_OP_DELETE, .del.key = limit}));
+    assert_false(is_held(fixture));
+    sleep_through(fixture, NS_PER_S);
+    put_now(fixture, "/a", "2");
+    assert_int_equal(level_of(fixture), LEVEL_KNOWN);
 }
 
 static void a_program_that_is_too_old_is_refused(void **state)
@@ -147,6 +203,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         OLD_MEMBER(a_member_that_is_alone_raises_its_level_at_once),
         OLD_MEMBER(the_level_rises_only_up_to_its_pin),
+        OLD_MEMBER(a_write_waits_for_the_rise),
+        OLD_MEMBER(a_held_level_refuses_writes_until_it_is_deleted),
         OLD_MEMBER(a_program_that_is_too_old_is_refused),
         MEMBER(files_have_the_right_time_once_the_clock_has),
         MEMBER(times_grow_while_clocks_are_nearly_right),

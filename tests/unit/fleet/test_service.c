@@ -488,9 +488,27 @@ static void only_a_displaced_host_that_returns_is_a_clone(void **state)
     assert_false(the.has_problem);
 }
 
+/* Releases 0.5 to 0.7 are known by their report, and earlier ones by their hello. */
+static void test_old_hosts_are_refused(void **state)
+{
+    struct host_request request = hello(1);
+    (void)state;
+    (void)invite(1, "web", 3, 1);
+    request.hello.accepts_quiet = false;
+    assert_refused(join(1, request), "0.7 or earlier");
+    request = hello(1);
+    request.has_report = true;
+    strcpy(request.report.version, "0.7.0");
+    assert_refused(join(2, request), "0.7 or earlier");
+    assert_false(is_enrolled(1) || is_enrolled(2));
+    strcpy(request.report.version, "0.8.0");
+    assert_true(has(join(3, request), "inside"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_old_hosts_are_refused),
         TEST(hosts_enrol_at_once_up_to_the_uses),
         TEST(a_repeated_enrolment_spends_no_use),
         TEST(hosts_withdraw_at_once_and_each_refunds_one_use),
