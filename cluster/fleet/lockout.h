@@ -17,7 +17,6 @@
 
 #include "cluster/fleet/fleet_txn.h"
 #include "cluster/fleet/records.h"
-#include "proto/level.h"
 #include "proto/status_report.h"
 
 /* How long each record is kept after its last write. */

@@ -1,7 +1,5 @@
 #include "cluster/member/lease_mark.h"
 
-#include "proto/level.h"
-
 /* The response may arrive before this member has applied the change. */
 #define RETRY_NS (500 * NS_PER_MS)
 

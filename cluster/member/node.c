@@ -1,5 +1,6 @@
 /* What others ask of a member: see node.h. */
 #include "cluster/member/node_internal.h"
+#include "proto/level.h"
 #include "cluster/member/level_pin.h"
 #include "cluster/membership/mark.h"
 

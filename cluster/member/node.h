@@ -200,7 +200,7 @@ struct node_ask {
  *   DENIED                       the joiner is not admitted (trust.h), or its program does not know the cluster's level;
  *                                nothing happened
  *   NOT_CAPABLE                  PUBLISH: there is no such member
- *   NOT_FOUND, READ_ONLY, BUSY   as change_check.h says; nothing happened
+ *   NOT_FOUND, READ_ONLY, BUSY   as change_check.h says, or the level is held (level_pin.h); nothing happened
  *   INVALID, EXISTS              as membership_check says; nothing happened
  *   NO_LEADER, CLOSING           nothing happened
  *   TIMEOUT                      it may have happened, or happen yet

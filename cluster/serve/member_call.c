@@ -9,7 +9,6 @@
 #include "cluster/net/key_tls.h"
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
-#include "proto/level.h"
 #include "proto/status_report.h"
 
 struct work {

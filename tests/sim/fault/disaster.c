@@ -18,6 +18,7 @@
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
+#include "proto/level.h"
 #include "tests/helpers/frame.h"
 #include "tests/sim/fault/faults_internal.h"
 
