@@ -55,6 +55,9 @@ CLEANFILES += $(MOUNT_PRELOADED)
 EXTRA_DIST += tests/mount/older.c tests/mount/stall.c tests/mount/withhold.c
 
 EXTRA_DIST += tests/released/names tests/mount/released_names.py
+EXTRA_DIST += tests/released/list.sh tests/released/write-three tests/released/three/level-0.tar.xz \
+	tests/released/three/level-3.tar.xz tests/released/three/level-4.tar.xz \
+	tests/released/three/level-5.tar.xz tests/released/three/level-6.tar.xz
 EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/1e8569d.tar.xz \
 	tests/released/37763fe.tar.xz tests/released/f22810d.tar.xz tests/released/07ce177c.tar.xz \
 	tests/released/13e14e7b.tar.xz tests/released/9fc1aeb6.tar.xz \

@@ -21,6 +21,7 @@ BUSY_TESTS = \
 	tests/mount/20-snapshot.sh \
 	tests/script/full-disk \
 	tests/mount/61-released.sh \
+	tests/mount/61-released-three.sh \
 	tests/script/import \
 	tests/lossy/test_home.sh \
 	tests/history/check.sh \

@@ -5,18 +5,12 @@
 # shellcheck disable=SC2317  # until_true calls the conditions
 [ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0" "$@"
 . "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/../released/list.sh"
 unset CONCORDFS_TEST_SMALL_SEGMENTS
 # The clients' folders have the id of the machine that wrote them, and count as clones on any other.
 # This value stands for a machine without an id, which matches all.
 export CONCORDFS_MACHINE_ID=uninitialized
 need_command xz getfattr openssl
-
-list() { # FOLDER
-    cd "$1" || exit 1
-    find . -mindepth 1 -printf '%P|%y|%m|%U|%G|%s|%T@|%l\n' | LC_ALL=C sort
-    # The output of sha256sum, which is several times slower.
-    find . -type f -print0 | LC_ALL=C sort -z | xargs -0 openssl sha256 -r | sed 's/ [*]/  /'
-}
 
 # Prints what more.txt has. The folder site exists from release 0.3 on, and the file staged from
 # 0.4.
