@@ -5,6 +5,7 @@
 #     . "$(dirname "$0")/../lib.sh"
 #
 # It sets -u, LC_ALL=C, $SRCDIR, $BUILDDIR and $program (CONCORDFS selects another program).
+# Python finds tests/harness, and writes no caches into the source tree.
 # Variables and functions that begin with "lib_" are private.
 #
 # Assertions. Each adds one to $checks, reports a failure with "wrong" and returns 0, so the test
@@ -66,6 +67,7 @@ export LC_ALL=C
 # Tests that install packages do not run under tests/isolate, and their containers inherit the environment.
 unset CONCORDFS_ENDPOINTS
 : "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${CI:=}" "${WAIT_S:=120}"
+export PYTHONPATH="$SRCDIR/tests" PYTHONDONTWRITEBYTECODE=yes
 program=${CONCORDFS:-$BUILDDIR/concordfs}
 checks=0 failures=0 lib_exit_status=1
 

@@ -2,9 +2,10 @@
 # not link.
 noinst_HEADERS += tests/test.h tests/helpers/chance.h tests/helpers/frame.h tests/helpers/generations.h tests/helpers/raft.h
 EXTRA_DIST += tests/isolate tests/timed tests/older tests/mapping-tests tests/lib.sh tests/openssl.cnf
+EXTRA_DIST += tests/harness/__init__.py tests/harness/daemons.py tests/harness/waiting.py
 
 # Starts the script of any other target than "check". Those that install packages cannot use it, and run the program in containers.
-isolated = SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/isolate
+isolated = SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' PYTHONPATH='$(abs_top_srcdir)/tests' $(srcdir)/tests/isolate
 
 UNIT =
 check_PROGRAMS += $(UNIT)

@@ -28,6 +28,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
+from harness.daemons import Daemon, Daemons, founders
 from three_mounts import HOSTS, TIMEOUT_S, Cluster, isolate, program_path, wait_until, work_folder
 
 WORKLOADS = ("save", "read", "lock")
@@ -59,25 +60,18 @@ class Mounts(Cluster):
 class Etcd:
     def __init__(self, program: str, work: Path) -> None:
         self.program, self.work = program, work
-        self.members: dict[int, subprocess.Popen[bytes]] = {}
+        self.members = Daemons()
 
     def start(self, host: int) -> None:
         self.work.mkdir(exist_ok=True)
-        peers = {peer: f"http://127.0.0.1:{ETCD_PEER_PORT + peer}" for peer in HOSTS}
+        name = f"m{host}"
+        peers = {f"m{peer}": f"http://127.0.0.1:{ETCD_PEER_PORT + peer}" for peer in HOSTS}
         clients = f"http://127.0.0.1:{ETCD_CLIENT_PORT + host}"
-        with open(self.work / f"log{host}", "a") as log:
-            self.members[host] = subprocess.Popen(
-                [self.program, "--name", f"m{host}", "--data-dir", self.work / f"d{host}",
-                 "--listen-peer-urls", peers[host], "--initial-advertise-peer-urls", peers[host],
-                 "--listen-client-urls", clients, "--advertise-client-urls", clients,
-                 "--initial-cluster", ",".join(f"m{peer}={peers[peer]}" for peer in HOSTS),
-                 "--log-level", "error"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-
-    def kill(self, host: int) -> None:
-        self.members[host].kill()
-
-    def reap(self, host: int) -> None:
-        self.members.pop(host).wait()
+        self.members[name] = Daemon(
+            [self.program, "--name", name, "--data-dir", self.work / f"d{host}",
+             "--listen-peer-urls", peers[name], "--initial-advertise-peer-urls", peers[name],
+             "--listen-client-urls", clients, "--advertise-client-urls", clients,
+             "--initial-cluster", founders(peers), "--log-level", "error"], self.work / f"log{host}")
 
     def call(self, host: int, method: str, body: object, timeout_s: float = 1) -> Any:
         connection = http.client.HTTPConnection("127.0.0.1", ETCD_CLIENT_PORT + host, timeout_s)
@@ -127,9 +121,7 @@ class Etcd:
                 self.start(host)
             yield
         finally:
-            for host in list(self.members):
-                self.kill(host)
-                self.reap(host)
+            self.members.end()
 
 
 def encode(data: bytes) -> str:
@@ -142,12 +134,13 @@ def run_trial(side: Mounts | Etcd, workload: str) -> float:
     time.sleep(SETTLE_S)
     leader = next(filter(side.leads, HOSTS))
     follower = random.choice([host for host in HOSTS if host != leader])
+    daemon = side.members[f"m{leader}"]
     with side.prepared(follower, workload) as request:
         began = time.monotonic()
-        side.kill(leader)
+        daemon.process.kill()
         request()
         elapsed_s = time.monotonic() - began
-    side.reap(leader)
+    daemon.end()
     side.start(leader)
     return elapsed_s * 1000
 

@@ -14,6 +14,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from harness.waiting import Wait
+
 FILES = 300
 ROUNDS = max(int(os.environ.get("BENCH_ROUNDS", "41")), 2)
 ROUNDS_OF_TAR = max(ROUNDS // 3, 2)
@@ -63,11 +65,11 @@ def await_lease(mount: Path) -> None:
 
     After a slow flush in an earlier round, the leader may refuse it leases for up to 60 s.
     """
-    deadline = time.monotonic() + 70
-    while (mount / "serves").exists() and time.monotonic() < deadline:
+    for _ in Wait(70, 0.05).tries():
+        if not (mount / "serves").exists():
+            break
         if "read lease: held" in (mount / ".fs/status").read_text():
             return
-        time.sleep(0.05)
     sys.exit(f"{mount} gets no lease")
 
 

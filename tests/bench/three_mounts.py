@@ -17,6 +17,9 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from harness.daemons import Daemon, Daemons, founders
+from harness.waiting import Wait
+
 HOSTS = (1, 2, 3)
 TIMEOUT_S = 300  # of each command and each wait
 PEER_PORT, PROXIED_PORT = 7000, 7100  # plus the number of the host
@@ -53,13 +56,10 @@ def shell(command: str, environment: Mapping[str, object] | None = None) -> str:
 
 def wait_until(what: str, condition: Callable[[], object]) -> None:
     """Waits until condition returns true without an OSError."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while time.monotonic() < deadline:
+    for _ in Wait(TIMEOUT_S, 0.05, SystemExit).poll(what):
         with suppress(OSError):
             if condition():
                 return
-        time.sleep(0.05)
-    sys.exit(f"not within {TIMEOUT_S} s: {what}")
 
 
 def forward(source: socket.socket, target: socket.socket, delay_s: ctypes.c_double) -> None:
@@ -105,7 +105,7 @@ class Cluster:
                  reads: str = "strict", has_proxy: bool = False) -> None:
         self.program, self.work, self.address = program, work, address
         self.reads, self.has_proxy = reads, has_proxy
-        self.members: dict[int, subprocess.Popen[bytes]] = {}
+        self.members = Daemons()
         self.delay_s = FORKING.RawValue(ctypes.c_double, 0)  # one way; the proxies share it
 
     def set_round_trip(self, ms: float) -> None:
@@ -119,23 +119,16 @@ class Cluster:
 
     def start(self, host: int) -> None:
         self.mount(host).mkdir(parents=True, exist_ok=True)
-        peers = {peer: f"{self.address}:{PEER_PORT + peer}" for peer in HOSTS}
+        peers = {f"m{peer}": f"{self.address}:{PEER_PORT + peer}" for peer in HOSTS}
         command = [self.program, "mount", "-f", "-o", f"restart=off,reads={self.reads}",
                    "--name", f"m{host}", "--data", str(self.data(host)),
-                   "--cluster", ",".join(f"m{peer}={peers[peer]}" for peer in HOSTS)]
+                   "--cluster", founders(peers)]
         # The proxy has the address that the peers know, and forwards to the real one.
         if self.has_proxy:
-            command += ["--listen", f"127.0.0.1:{PROXIED_PORT + host}", "--advertise", peers[host]]
-        with open(self.work / f"log{host}", "a") as log:
-            self.members[host] = subprocess.Popen(
-                [*command, self.mount(host)], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-
-    def kill(self, host: int) -> None:
-        self.members[host].kill()
-
-    def reap(self, host: int) -> None:
-        subprocess.run(["umount", "-fl", self.mount(host)], stderr=subprocess.DEVNULL)
-        self.members.pop(host).wait()
+            command += ["--listen", f"127.0.0.1:{PROXIED_PORT + host}",
+                        "--advertise", peers[f"m{host}"]]
+        self.members[f"m{host}"] = Daemon([*command, self.mount(host)], self.work / f"log{host}",
+                                          self.mount(host))
 
     def serves(self, host: int) -> bool:
         return (self.mount(host) / ".fs/revision").read_text() != ""
@@ -162,15 +155,10 @@ class Cluster:
     @contextmanager
     def running(self) -> Iterator[None]:
         with ExitStack() as cleanup:
-            cleanup.callback(self.stop)
+            cleanup.callback(self.members.end)
             for host in HOSTS:
                 if self.has_proxy:
                     self.start_proxy(host, cleanup)
                 self.start(host)
             wait_until("all members serve", lambda: all(map(self.serves, HOSTS)))
             yield
-
-    def stop(self) -> None:
-        for host in list(self.members):
-            self.kill(host)
-            self.reap(host)

@@ -8,6 +8,8 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
+from harness.waiting import Wait
+
 from .hosts import TIMEOUT_S, Host, Service, Stuck
 from .judge import Miss
 from .masks import MARKS, MODELS, EachFileWatch, Fault, Heard, Listener
@@ -139,9 +141,9 @@ class Events:
         """Returns the cases whose new content a watcher of the file gets only on the disk. It may be late."""
         on_disk = self.world.reference.services[EachFileWatch].call("reload")
         cases = [case for case in self.cases if on_disk[case.path] == case.writer.new]
-        deadline = time.monotonic() + self.world.patience_s
-        while cases and time.monotonic() < deadline:
-            time.sleep(0.05)
+        for _ in Wait(self.world.patience_s, 0.05).tries():
+            if not cases:
+                break
             loaded = host.services[EachFileWatch].call("reload")
             cases = [case for case in cases if loaded[case.path] != case.writer.new]
         return cases

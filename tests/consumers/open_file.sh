@@ -18,5 +18,5 @@ esac
 
 hosts="a b"
 form
-PYTHONPATH=$SRCDIR/tests python3 -Bu -m "consumers.$1" "$(at a)" "$(at b)" "$work" || wrong "$1"
+python3 -Bu -m "consumers.$1" "$(at a)" "$(at b)" "$work" || wrong "$1"
 finish

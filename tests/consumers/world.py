@@ -3,9 +3,12 @@ import os
 import stat
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+
+from harness import daemons
+from harness.waiting import Wait
 
 from .content import Files, read_files
 from .hosts import TIMEOUT_S, Hook, Host, Served, Stuck
@@ -14,20 +17,11 @@ from .signs import Consumer, Sign
 
 GIT_ENVIRONMENT = {"PATH": os.environ["PATH"], "GIT_CONFIG_NOSYSTEM": "1"}
 
+poll = Wait(TIMEOUT_S, 0.02, Stuck).poll
+
 
 def run(*command: str | Path, env: dict[str, str] | None = None) -> str:
-    result = subprocess.run(command, env=env, capture_output=True, text=True, timeout=TIMEOUT_S)
-    if result.returncode:
-        raise Stuck(f"{' '.join(map(str, command))}: {result.stdout}{result.stderr}")
-    return result.stdout.strip()
-
-
-def poll(what: str) -> Iterator[None]:
-    deadline = time.monotonic() + TIMEOUT_S
-    while time.monotonic() < deadline:
-        yield
-        time.sleep(0.02)
-    raise Stuck(f"{what}: not within {TIMEOUT_S} s")
+    return daemons.run(command, TIMEOUT_S, Stuck, env=env).stdout.strip()
 
 
 def shows(host: Host, files: Files) -> bool:
@@ -167,16 +161,20 @@ class World:
         def may_be_late(difference: Difference) -> bool:
             return difference.sign is Sign.INOTIFY or not (host.hook or difference.is_mixture)
 
-        deadline = time.monotonic() + self.patience_s
         differences = list(self.judge.compare(host.name, step, served))
         final = [x for x in differences if not may_be_late(x)]
-        while any(may_be_late(x) and not x.excuse() for x in differences):
-            if time.monotonic() > deadline:
+
+        def has_late() -> bool:
+            return any(may_be_late(x) and not x.excuse() for x in differences)
+
+        if has_late():
+            for _ in Wait(self.patience_s, 0.05).tries():
+                served = host.reload()
+                differences = list(self.judge.compare(host.name, step, served))
+                if not has_late():
+                    break
+            else:
                 self.patience_s = 3  # the test has failed, and need not be slow too
-                break
-            time.sleep(0.05)
-            served = host.reload()
-            differences = list(self.judge.compare(host.name, step, served))
         self.judge.record(final + differences)
         self.judge.count(step)
         host.restart_outdated(served, step.files)

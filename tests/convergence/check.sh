@@ -14,4 +14,4 @@ make_work convergence
 trap remove_work EXIT
 
 [ $# -gt 0 ] || set -- --steps 18 1 2 3
-HOME=$work WAIT_S=$WAIT_S PYTHONPATH=$SRCDIR/tests python3 -Bu -m convergence --concordfs "$program" --work "$work" "$@"
+HOME=$work WAIT_S=$WAIT_S python3 -Bu -m convergence --concordfs "$program" --work "$work" "$@"

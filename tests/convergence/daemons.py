@@ -5,9 +5,10 @@ import os
 import select
 import subprocess
 import threading
-import time
-from collections.abc import Iterator
 from pathlib import Path
+
+from harness import daemons
+from harness.waiting import Wait
 
 from .author import VERDICT
 from .tree import Wrong
@@ -15,42 +16,29 @@ from .tree import Wrong
 TIMEOUT_S = int(os.environ.get("WAIT_S", "120"))
 IN_CHANGES = 0x3CC  # IN_ATTRIB, IN_CLOSE_WRITE, IN_MOVE, IN_CREATE and IN_DELETE
 
-
-def poll(what: str) -> Iterator[None]:
-    deadline, pause_s = time.monotonic() + TIMEOUT_S, 0.05
-    while time.monotonic() < deadline:
-        time.sleep(pause_s)
-        yield
-        pause_s = min(1.5 * pause_s, 0.5)  # each look starts a process
-    raise Wrong(f"{what}: not within {TIMEOUT_S} s")
+poll = Wait(TIMEOUT_S, 0.05, Wrong, pause_max_s=0.5).poll  # each try starts a process
 
 
 class Daemon:
     def __init__(self, program: str, work: Path, name: str) -> None:
         self.program, self.work, self.name = program, work, name
         self.data = work / f"{name}.data"
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: daemons.Daemon | None = None
 
     def run(self, *arguments: str | Path, status: int | None = 0) -> subprocess.CompletedProcess[str]:
-        command = self.program, *arguments, "--data", self.data
-        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=2 * TIMEOUT_S)
-        if status not in (None, result.returncode):
-            raise Wrong(f"status {result.returncode} of {' '.join(map(str, command))}: {result.stdout}{result.stderr}")
-        return result
+        return daemons.run((self.program, *arguments, "--data", self.data), 2 * TIMEOUT_S, Wrong, status)
 
     def spawn(self, *arguments: str | Path) -> None:
-        with open(self.work / f"{self.name}.log", "a") as log:
-            command = self.program, *arguments, "--foreground", "--data", self.data
-            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        command = self.program, *arguments, "--foreground", "--data", self.data
+        self.process = daemons.Daemon(command, self.work / f"{self.name}.log")
 
     def check_alive(self) -> None:
-        if self.process and self.process.poll() is not None:
-            raise Wrong(f"{self.name} has ended with status {self.process.returncode}")
+        if self.process and (end := self.process.describe_end()):
+            raise Wrong(f"{self.name} has {end}")
 
     def end(self, is_clean: bool = False) -> None:
         if self.process:
-            (self.process.terminate if is_clean else self.process.kill)()
-            self.process.wait(TIMEOUT_S)
+            self.process.end(TIMEOUT_S, is_clean)
         self.process = None
 
 

@@ -24,6 +24,7 @@ from db_content import LARGE_SLOT_SIZE, SMALL_SLOT_SIZE
 from db_engines import DATABASES
 from db_fleet import Fleet
 from db_records import EXIT_VIOLATION, HOSTS, Control, Ledger, Phase, Violation, replace_json
+from harness.waiting import Wait
 
 HERE = Path(__file__).resolve().parent
 WORKERS_PER_HOST = 2  # for each database
@@ -173,12 +174,11 @@ class Soak:
                 self.restart(worker)
 
     def wait(self, seconds: float, is_done: Callable[[], bool] = lambda: False) -> bool:
-        deadline = time.monotonic() + seconds
-        while True:
+        for _ in Wait(seconds, 0.1).tries():
             self.supervise()
-            if is_done() or time.monotonic() >= deadline:
-                return is_done()
-            time.sleep(0.1)
+            if is_done():
+                return True
+        return False
 
     def require(self, goal: str, pending: Callable[[], list[Worker]]) -> None:
         """Wait until `pending` returns no worker. `goal` completes "these workers did not"."""

@@ -152,7 +152,7 @@ class Run(Generic[P, D]):
             # Test the members after a call has failed, and after the last job of the round.
             if (difference and difference.is_failure()) or not (running or (sources and left)):
                 problem = mounts.find_problem(places.timeout)
-            if ended := mounts.find_ended():
+            if ended := mounts.daemons.find_ended():
                 self.record(source, True)
                 suspects = [source, *(other for other, _ in running.values())]
                 raise MemberEnded(f"{ended}\nthe run ends; these programs were running: {suspects}")

@@ -10,13 +10,15 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
+from harness.daemons import Daemon, Daemons, founders, pick_ports
+from harness.waiting import Wait
+
 from .program import HOSTS
 from .rights import ROOT, give_to_user, prepare_daemon, user_prefix
 
 LAYOUTS = {"one": ["one"] * len(HOSTS), "three": list(HOSTS)}
 START_SECONDS = 60
 EXIT_SECONDS = 0.1  # the mount of a dying daemon fails before its status is available
-LOG_LINE_COUNT = 20
 
 
 class Places(NamedTuple):
@@ -41,20 +43,6 @@ def daemon_of(mount: str) -> int:
         return member.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED)
 
 
-def pick_ports(count: int) -> list[int]:
-    """Return free ports below the range that the kernel uses for outgoing connections."""
-    ports: list[int] = []
-    # The start depends on the process, so that parallel runs seldom try the same ports.
-    for port in range(10000 + os.getpid() % 5000 * count, 32768):
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            probe.bind(("127.0.0.1", port))
-            ports.append(port)
-        if len(ports) == count:
-            return ports
-    raise RuntimeError("no free ports on 127.0.0.1")
-
-
 class Members:
     """Daemons whose data and mounts are in `folder`."""
 
@@ -62,13 +50,10 @@ class Members:
         self.folder = folder
         self.log_folder = log_folder
         self.rights = rights
-        self.daemons: dict[str, subprocess.Popen[bytes]] = {}
+        self.daemons = Daemons()
 
     def path(self, name: str) -> str:
         return os.path.join(self.folder, name)
-
-    def log_path(self, name: str) -> str:
-        return os.path.join(self.log_folder, name + ".log")
 
     def make_folder(self, name: str) -> str:
         os.mkdir(self.path(name))
@@ -81,26 +66,26 @@ class Members:
             self.start_member("one", command)
         if "three" in layouts:
             ports = zip(HOSTS, pick_ports(len(HOSTS)))
-            cluster = ",".join(f"{host}=127.0.0.1:{port}" for host, port in ports)
+            cluster = founders({host: f"127.0.0.1:{port}" for host, port in ports})
             for host in HOSTS:
                 self.start_member(host, [*command, "--name", host, "--cluster", cluster])
         self.await_service()
         return {layout: [self.path(name) for name in LAYOUTS[layout]] for layout in layouts}
 
     def await_service(self) -> None:
-        deadline = time.monotonic() + START_SECONDS
-        while problem := self.find_problem(START_SECONDS):
-            if self.find_ended() or time.monotonic() > deadline:
-                raise RuntimeError(problem)
-            time.sleep(0.05)
+        for _ in Wait(START_SECONDS, 0.05).tries():
+            if not (problem := self.find_problem(START_SECONDS)):
+                return
+            if self.daemons.find_ended():
+                break
+        raise RuntimeError(problem)
 
     def start_member(self, name: str, command: list[str]) -> None:
-        command = [*command, "--data", self.path(name + ".data"), self.make_folder(name)]
-        environment = {**os.environ, "CONCORDFS_TEST_VALIDATE": "yes"}
-        with open(self.log_path(name), "wb") as log:
-            self.daemons[name] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
-                                                  stderr=log, env=environment,
-                                                  start_new_session=True)
+        mount, log = Path(self.make_folder(name)), Path(self.log_folder, name + ".log")
+        log.unlink(missing_ok=True)
+        self.daemons[name] = Daemon([*command, "--data", f"{mount}.data", mount], log, mount,
+                                    env={**os.environ, "CONCORDFS_TEST_VALIDATE": "yes"},
+                                    start_new_session=True)
 
     def serves(self, name: str, timeout: float) -> bool:
         script = 'test -f "$1/.fs/revision" && echo >"$1/serves-$2"'
@@ -112,34 +97,18 @@ class Members:
             probe.kill()
             return False
 
-    def find_ended(self) -> str:
-        """Describe a member that has ended, or return ""."""
-        for name, daemon in self.daemons.items():
-            if daemon.poll() is not None:
-                return f'member "{name}" ended with status {daemon.returncode}{self.log_end(name)}'
-        return ""
-
     def find_problem(self, timeout: float) -> str:
         """Describe a member that has ended or does not serve, or return ""."""
-        if ended := self.find_ended():
+        if ended := self.daemons.find_ended():
             return ended
-        for name in self.daemons:
+        for name, daemon in self.daemons.items():
             if not self.serves(name, timeout):
                 time.sleep(EXIT_SECONDS)
-                return self.find_ended() or f'member "{name}" does not serve{self.log_end(name)}'
+                return self.daemons.find_ended() or f'member "{name}" does not serve; {daemon.log_end()}'
         return ""
 
-    def log_end(self, name: str) -> str:
-        with open(self.log_path(name), errors="replace") as log:
-            return "; its log ends with:\n" + "".join(log.readlines()[-LOG_LINE_COUNT:])
-
     def close(self) -> None:
-        for name, daemon in self.daemons.items():
-            daemon.kill()
-            # --force aborts the connection, which frees a daemon that waits for its own mount.
-            subprocess.run(["umount", "--force", "--lazy", "--no-canonicalize", self.path(name)],
-                           stderr=subprocess.DEVNULL, check=False)
-            daemon.wait()
+        self.daemons.end()
 
 
 class Mounts(Members):

@@ -11,5 +11,5 @@ succeeds "the programs in tests/folders/programs" folders "$SRCDIR"/tests/folder
 succeeds "the generated programs" folders --seed 1 --programs "$count" --shrink 1
 
 mkdir "$work/races"
-succeeds "the renames during a barrier" env PYTHONPATH="$SRCDIR/tests" python3 -B -m folders.races "$program" "$work/races"
+succeeds "the renames during a barrier" python3 -B -m folders.races "$program" "$work/races"
 finish

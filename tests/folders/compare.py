@@ -4,7 +4,6 @@ import os
 import queue
 import shutil
 import threading
-import time
 import uuid
 from functools import partial
 from typing import Callable, Iterator, NamedTuple
@@ -12,6 +11,7 @@ from typing import Callable, Iterator, NamedTuple
 from differ.mounts import Places
 from differ.processes import HANG
 from differ.program import HOSTS
+from harness.waiting import Wait
 from differ.shrink import minimize, narrow
 
 from .player import Player
@@ -78,9 +78,9 @@ def run_on_disk(steps: list[Step], top: str) -> list[Expected]:
 
 def repeat_if_stale(call: Callable[[], str], seconds: float) -> str:
     """Repeat call while the kernel refuses to move a folder; see "What is excused" in README.md."""
-    deadline = time.monotonic() + seconds
-    while (result := call()) == "error ESTALE" and time.monotonic() < deadline:
-        time.sleep(0.01)
+    for _ in Wait(seconds, 0.01).tries():
+        if (result := call()) != "error ESTALE":
+            break
     return result
 
 

@@ -20,8 +20,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from differ.mounts import START_SECONDS, Members, pick_ports
+from differ.mounts import START_SECONDS, Members
 from differ.rights import ROOT
+from harness.daemons import pick_ports
 
 from .player import Player
 from .program import TOP, parse, parse_step

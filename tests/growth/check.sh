@@ -6,5 +6,5 @@ succeeds "the list of commands" grep -x publish "$work/commands"
 while read -r command; do
     succeeds "a row for $command" grep -qE "[$]P $command\\>|\"P\"], \"$command\"" "$SRCDIR"/tests/growth/*.py
 done <"$work/commands"
-succeeds "the groups load" env PYTHONPATH="$SRCDIR/tests" python3 -B -m growth --help
+succeeds "the groups load" python3 -B -m growth --help
 finish

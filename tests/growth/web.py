@@ -2,8 +2,9 @@
 import http.client
 import os
 import subprocess
-import time
 import urllib.parse
+
+from harness.waiting import FOREVER, Wait
 
 from .world import Failure, Limit, World, cpu_ms, slurp
 
@@ -13,8 +14,8 @@ TIMES = 10  # the CPU time of children has a resolution of 10 ms
 def web_rows(w: World, requests: dict[str, Limit]) -> None:
     def used_ms() -> float:
         """A child of the server answers each request."""
-        while slurp(f"/proc/{server.pid}/task/{server.pid}/children"):
-            time.sleep(0.01)
+        children = f"/proc/{server.pid}/task/{server.pid}/children"
+        Wait(FOREVER, 0.01).until("the children end", lambda: not slurp(children))
         ticks = sum(map(int, slurp(f"/proc/{server.pid}/stat").rsplit(")", 1)[1].split()[13:15]))
         return ticks * 1000 / os.sysconf("SC_CLK_TCK") + cpu_ms(server.pid)
 

@@ -11,6 +11,8 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
+from harness.waiting import Wait
+
 Function = Callable[[], object]
 Work = str | Function  # a string is a command for bash, in which $P is the program
 
@@ -184,11 +186,10 @@ class World:
     def settle(self) -> None:
         """Waits until no thread of a daemon has work."""
         quiet = 0
-        for _ in range(3000):
+        for _ in Wait(30, 0.01).tries():
             quiet = 0 if any(map(is_running, self.daemons().values())) else quiet + 1
             if quiet == 3:
                 return
-            time.sleep(0.01)
 
     def sample(self, work: Callable[[], tuple[float, float]], probes: bool = True) -> Sample:
         """work returns its own cost, as run does. probes: the member m stays mounted meanwhile."""

@@ -16,7 +16,8 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from differ.mounts import Mounts, pick_ports
+from differ.mounts import Mounts
+from harness.daemons import pick_ports
 from differ.program import HOSTS
 
 from .commands import read_tree

@@ -9,7 +9,7 @@ need_command setpriv
 
 # Another user may not reach the build folder, nor the device.
 cp "$program" "$work/concordfs"
-cp "$SRCDIR/tests/mount/events.py" "$work"
+cp -R "$SRCDIR/tests/mount/events.py" "$SRCDIR/tests/harness" "$work"
 mknod -m 666 /var/lib/fuse c 10 229
 mount --bind /var/lib/fuse /dev/fuse
 cd "$work"

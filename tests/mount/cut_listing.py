@@ -9,9 +9,10 @@ import errno
 import os
 import shutil
 import sys
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+
+from harness.waiting import FOREVER, Wait
 
 HERE, THERE = Path(sys.argv[1]), Path(sys.argv[2])
 LONG = {f"old{number:03}" for number in range(600)}  # more than two chunks
@@ -33,8 +34,7 @@ def revision(folder: Path) -> int:
 
 def settle() -> None:
     """Waits until this host has all changes, without looking at a folder."""
-    while revision(HERE) < revision(THERE):
-        time.sleep(0.01)
+    Wait(FOREVER, 0.01).until("the changes arrive", lambda: revision(HERE) >= revision(THERE))
 
 
 def exchange(top: Path) -> None:

@@ -17,6 +17,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from harness.waiting import Wait
+
 # A *replay* is how the daemon causes an event for a change that the kernel has not seen
 # (fs/kernel/README.md). Each situation begins in a new folder with the file conf.
 WORDS = {0x2: "modify", 0x4: "attrib", 0x8: "close_write", 0x40: "moved_from", 0x80: "moved_to",
@@ -31,11 +33,7 @@ def expect(what: str, got: object, wanted: object) -> None:
     assert got == wanted, f"{what}: {got!r} instead of {wanted!r}"
 
 
-def until(what: str, is_true: Callable[[], object]) -> None:
-    deadline = time.monotonic() + WAIT_S
-    while not is_true():
-        assert time.monotonic() < deadline, f"no {what}"
-        time.sleep(0.002)
+until = Wait(WAIT_S, 0.002).until
 
 
 def sh(command: str, folder: Path = Path()) -> str:

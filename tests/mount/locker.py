@@ -13,6 +13,8 @@ import sys
 import time
 from collections.abc import Callable
 
+from harness.waiting import FOREVER, Wait
+
 
 def add_one(path: str, kind: str, before_save: Callable[[], None]) -> None:
     with open(path, "r+b", buffering=0) as file:
@@ -47,8 +49,7 @@ def count_until_stopped(path: str, folder: str, name: str) -> None:
             os.rename(f"{folder}/hold", held)
         except FileNotFoundError:
             return
-        while os.path.exists(held):
-            time.sleep(0.01)
+        Wait(FOREVER, 0.01).until("the test ends the hold", lambda: not os.path.exists(held))
 
     while not os.path.exists(f"{folder}/stop"):
         count(path, 1, "flock", hold_on_request)
@@ -71,8 +72,7 @@ def cross(path: str, mine: str, theirs: str, folder: str) -> None:
     with open(path, "r+b") as file:
         fcntl.lockf(file, fcntl.LOCK_EX, 1, int(mine))
         os.mkdir(f"{folder}/{mine}")
-        while not os.path.exists(f"{folder}/{theirs}"):
-            time.sleep(0.01)
+        Wait(FOREVER, 0.01).until("the other has its lock", lambda: os.path.exists(f"{folder}/{theirs}"))
         try:
             fcntl.lockf(file, fcntl.LOCK_EX, 1, int(theirs))
         except OSError as error:

@@ -5,7 +5,8 @@ a number there must find at least that number through the link.
 """
 import os
 import sys
-import time
+
+from harness.waiting import FOREVER, Wait
 
 
 def read_number(path: str) -> int:
@@ -38,8 +39,8 @@ def follow(top: str, last: int) -> int:
 def main() -> int:
     writer, reader, rounds = sys.argv[1], sys.argv[2], int(sys.argv[3])
     release(writer, 0)
-    while not os.path.exists(f"{reader}/marker") or not os.path.getsize(f"{reader}/marker"):
-        time.sleep(0.01)
+    marker = f"{reader}/marker"
+    Wait(FOREVER, 0.01).until("the marker arrives", lambda: os.path.exists(marker) and os.path.getsize(marker))
     if os.fork() == 0:
         for number in range(1, rounds + 1):
             release(writer, number)

@@ -19,6 +19,7 @@ from pathlib import Path
 
 import outlive_readers
 import outlive_writers
+from harness.waiting import FOREVER, Wait
 from outlive_load import Loads
 
 UPGRADE_ATTEMPTS = 3
@@ -31,8 +32,9 @@ def status_of(mount: Path, name: str) -> int:
 
 def kill(data: Path, previous: int) -> int:
     """Returns the process that it has killed."""
-    while (text := (data / "lock").read_text().strip()) in ("", str(previous)):
-        time.sleep(0.001)
+    for _ in Wait(FOREVER, 0.001).tries():
+        if (text := (data / "lock").read_text().strip()) not in ("", str(previous)):
+            break
     os.kill(int(text), signal.SIGKILL)
     return int(text)
 

@@ -9,16 +9,13 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from harness.waiting import Wait
+
 PATIENCE_S = 60
 UNLIMITED = 1 << 62
 PROCESSES = multiprocessing.get_context("fork")
 
-
-def wait_until(what: str, holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not holds():
-        assert time.monotonic() < deadline, f"in vain: {what}"
-        time.sleep(0.01)
+wait_until = Wait(PATIENCE_S, 0.01).until
 
 
 class Loads:

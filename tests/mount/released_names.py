@@ -10,9 +10,10 @@ import json
 import re
 import subprocess
 import sys
-import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
+
+from harness.waiting import Wait
 
 PROGRAM, SRCDIR, WAIT_S, MEMBERS = sys.argv[1], Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4:]
 STRING = r'"(?:[^"\\\n]|\\.)*"'
@@ -147,12 +148,13 @@ REPORTS = {
 
 def output_of(*command: str) -> str:
     """Repeats a command until it succeeds, because a busy machine can make a request time out."""
-    deadline = time.monotonic() + WAIT_S
-    while (result := subprocess.run(command, capture_output=True, text=True)).returncode:
-        if result.returncode == 2 or time.monotonic() > deadline:  # 2 is a wrong usage
-            sys.exit(f"{' '.join(command)}: status {result.returncode}: {result.stderr}")
-        time.sleep(0.25)
-    return result.stdout
+    for _ in Wait(WAIT_S, 0.25).tries():
+        result = subprocess.run(command, capture_output=True, text=True)
+        if result.returncode == 0:
+            return result.stdout
+        if result.returncode == 2:  # a wrong usage
+            break
+    sys.exit(f"{' '.join(command)}: status {result.returncode}: {result.stderr}")
 
 
 def offers(*words: str) -> list[str]:
@@ -206,11 +208,11 @@ def metrics() -> set[str]:
     """Some metrics appear late. The sources tell which to wait for, so a lost one costs no time."""
     awaited = {name for path in sources("metrics_text_")
                for name in re.findall(r'"((?:concordfs|etcd|grpc|process)_\w+)"', code(path))}
-    deadline = time.monotonic() + WAIT_S
-    names = scrape()
-    while (absent := awaited - {name.split()[1] for name in names}) and time.monotonic() < deadline:
-        time.sleep(0.5)
+    names: set[str] = set()
+    for _ in Wait(WAIT_S, 0.5).tries():
         names |= scrape()
+        if not (absent := awaited - {name.split()[1] for name in names}):
+            break
     return names | {f"metric {name} (in the sources, but without a sample)" for name in absent}
 
 

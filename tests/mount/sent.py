@@ -16,6 +16,8 @@ import time
 from pathlib import Path
 from typing import Callable
 
+from harness.waiting import FOREVER, Wait
+
 # Each has a letter of its own, so that a mix of two is noticed.
 VERSIONS = [b"s" * 900, b"m" * 14000, b"l" * 210000]
 SHORT, MEDIUM, LONG = VERSIONS
@@ -63,8 +65,8 @@ def replace(path: Path, data: bytes) -> None:
 def publish(change: Change, name: str, data: bytes) -> None:
     """Changes a file, and waits until READ shows the change."""
     change(WRITTEN / name, data)
-    while not (READ / name).exists() or (READ / name).read_bytes() != data:
-        time.sleep(0.005)
+    path = READ / name
+    Wait(FOREVER, 0.005).until(f"{name} arrives", lambda: path.exists() and path.read_bytes() == data)
 
 
 def describe(data: bytes) -> str:

@@ -2,9 +2,10 @@
 import itertools
 import os
 import subprocess
-import time
 from collections.abc import Callable
 from pathlib import Path
+
+from harness.waiting import Wait
 
 # Only a wrong cell waits so long, so load cannot use it up.
 WAIT_S = int(os.environ.get("WAIT_S", "120"))
@@ -26,15 +27,13 @@ class Failed(Wrong):
 
 def until_right(check: Callable[[], object]) -> None:
     """Repeats check while it raises Wrong, for what a daemon does in the background."""
-    deadline = time.monotonic() + WAIT_S
-    while True:
+    for _ in Wait(WAIT_S, 0.5).tries():
         try:
             check()
             return
         except Wrong as wrong:
-            if time.monotonic() > deadline:
-                raise Wrong(f"still after {WAIT_S} s: {wrong}") from None
-        time.sleep(0.5)
+            last = wrong
+    raise Wrong(f"still after {WAIT_S} s: {last}")
 
 
 class Host:

@@ -9,8 +9,9 @@ import pty
 import re
 import signal
 import sys
-import time
 from pathlib import Path
+
+from harness.waiting import FOREVER, Wait
 
 
 def job(group: str) -> None:
@@ -27,8 +28,8 @@ def job(group: str) -> None:
 
 
 def await_delivery(process: int) -> None:
-    while not re.search(r"ShdPnd:\s0+\n", Path(f"/proc/{process}/status").read_text()):
-        time.sleep(0.02)
+    status = Path(f"/proc/{process}/status")
+    Wait(FOREVER, 0.02).until("the signal arrives", lambda: re.search(r"ShdPnd:\s0+\n", status.read_text()))
 
 
 def main(group: str, *words: str) -> None:

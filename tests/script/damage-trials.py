@@ -17,13 +17,15 @@ import shutil
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+
+from harness import daemons
+from harness.waiting import Wait
 
 Files = dict[bytes, bytes]
 Names = Sequence[str]
-Process = subprocess.Popen[bytes]
 
 WAIT_S = 60
 THREE = ("a", "b", "c")
@@ -42,50 +44,31 @@ def require(condition: object, text: str) -> None:
         raise Fault(text)
 
 
-def until(what: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + WAIT_S
-    while not condition():
-        require(time.monotonic() < deadline, f"timed out: {what}")
-        time.sleep(0.02)
+until = Wait(WAIT_S, 0.02, Fault).until
 
 
 # ---- members ----
 
 
-def begin(name: str, *words: str) -> Process:
-    return subprocess.Popen([program, *words, "--data", work / name], stdin=subprocess.PIPE,
-                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+def run(name: str, *words: str, text: str = "", status: int | None = None) -> tuple[int, str]:
+    result = daemons.run([program, *words, "--data", work / name], 2 * WAIT_S, Fault, status, text)
+    return result.returncode, (result.stdout + result.stderr).strip()
 
 
-def finish(process: Process, text: bytes = b"") -> tuple[int, str]:
-    try:
-        output = process.communicate(text, timeout=2 * WAIT_S)[0]
-    except subprocess.TimeoutExpired:
-        process.kill()
-        raise Fault(f"timed out: {process.args!r}") from None
-    return process.returncode, output.decode(errors="replace").strip()
-
-
-def run(name: str, *words: str, text: bytes = b"") -> tuple[int, str]:
-    return finish(begin(name, *words), text)
-
-
-def must(name: str, *words: str, text: bytes = b"") -> str:
-    status, output = run(name, *words, text=text)
-    require(status == 0, f"{' '.join(words)} on {name}: {output}")
-    return output
+def must(name: str, *words: str, text: str = "") -> str:
+    return run(name, *words, text=text, status=0)[1]
 
 
 def start(names: Names, options: Callable[[str], Names] = lambda name: ()) -> dict[str, str]:
     """Returns the output of each start that has failed."""
-    processes = {name: begin(name, "serve", *options(name)) for name in names}
-    results = {name: finish(process) for name, process in processes.items()}
-    return {name: output for name, (status, output) in results.items() if status}
+    with ThreadPoolExecutor() as pool:
+        results = pool.map(lambda name: run(name, "serve", *options(name)), names)
+    return {name: output for name, (status, output) in zip(names, results) if status}
 
 
 def stop(names: Names) -> None:
-    for process in [begin(name, "stop") for name in names]:
-        finish(process)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda name: run(name, "stop"), names))
 
 
 class Gateway(http.client.HTTPConnection):
@@ -149,8 +132,7 @@ def fill(names: Names, files: Files) -> None:
 def first_options(name: str) -> Names:
     if name == SOLE:
         return ("--name", name)
-    members = ",".join(f"{member}={address}" for member, address in addresses.items())
-    return ("--name", name, "--listen", addresses[name], "--cluster", members)
+    return ("--name", name, "--listen", addresses[name], "--cluster", daemons.founders(addresses))
 
 
 def count_unreadable(name: str, files: Files) -> int:
@@ -234,7 +216,7 @@ def try_three(draw: random.Random, files: Files) -> tuple[str, str]:
     for name, output in refused.items():
         require("concordfs rejoin" in output and "open the log" in output, f"{name} does not start: {output}")
         until("a quorum", lambda: run(intact, "get", "/d0/f0")[0] == 0)
-        must(name, "rejoin", text=must(intact, "member", "invite", "--replace", name).encode())
+        must(name, "rejoin", text=must(intact, "member", "invite", "--replace", name))
         must(name, "serve")
     if draw.randrange(2):  # else only verify looks for the damage
         for name in victims:

@@ -12,6 +12,8 @@ import subprocess
 import sys
 import time
 
+from harness.waiting import Wait
+
 NEAR, FAR = "127.0.0.1", "192.0.2.2"
 OUTAGE_S = 27  # a client is absent after 20 s
 WAIT_S, ROOMY, DESCRIPTORS, WATCHES, MEMORY = (int(argument) for argument in sys.argv[1:])
@@ -80,10 +82,7 @@ def main() -> None:
     for _ in range(3):
         put(MEMORY, "routes", "r" * 200000)
     newcomers = [watch(NEAR, DESCRIPTORS, "quiet") for _ in range(20)]
-    deadline = time.monotonic() + WAIT_S
-    while is_refused_large_watches():
-        assert time.monotonic() < deadline, "absent clients keep their watches"
-        time.sleep(0.2)
+    Wait(WAIT_S, 0.2).until("absent clients lose their watches", lambda: not is_refused_large_watches())
     for port in quiet:
         put(port, "quiet")
     for client in [*quiet.values(), *newcomers]:

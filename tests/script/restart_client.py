@@ -10,12 +10,12 @@ import http.client
 import os
 import signal
 import sys
-import time
+
+from harness.waiting import Wait
 
 
 def first_response(address: str, path: str, body: str) -> str:
-    deadline = time.monotonic() + 30
-    while time.monotonic() < deadline:
+    for _ in Wait(30, 0.001).tries():
         connection = http.client.HTTPConnection(address, timeout=30)
         try:
             connection.request("POST", "/v3/" + path, body)
@@ -23,7 +23,7 @@ def first_response(address: str, path: str, body: str) -> str:
             if response.status != http.client.SERVICE_UNAVAILABLE:
                 return response.readline().decode()
         except ConnectionError:
-            time.sleep(0.001)
+            pass
         connection.close()
     sys.exit("no response")
 

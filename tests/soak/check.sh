@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../mount/lib.sh"
 need_command openssl python3
 
-succeeds "the judge" env PYTHONPATH="$SRCDIR/tests" python3 -B -m unittest soak.test_judge
+succeeds "the judge" python3 -B -m unittest soak.test_judge
 minutes=0.75
 [ -z "$FULL" ] || minutes=7
 succeeds "the run" env TMPDIR="$work" "$SRCDIR/tests/soak/run" --concordfs "$program" --samples "$work/samples" --seed 1 \

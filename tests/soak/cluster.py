@@ -2,6 +2,8 @@
 import ssl
 from concurrent.futures import ThreadPoolExecutor
 
+from harness.daemons import founders
+
 from .world import Daemon, World, wait_until
 
 NAMES = "abc"
@@ -17,7 +19,7 @@ class Member(Daemon):
         self.endpoint = f"127.0.0.1:{self.client_port}"
         self.certificate = world.folder / f"{name}.crt"
         self.key = world.folder / f"{name}.key"
-        peers = ",".join(f"{peer}=127.0.0.1:{PEER_PORT + i}" for i, peer in enumerate(NAMES))
+        peers = founders({peer: f"127.0.0.1:{PEER_PORT + i}" for i, peer in enumerate(NAMES)})
         super().__init__(
             world, name, "mount", "--cluster", peers, "--listen-client", self.endpoint,
             "--open-clients", "--listen-hosts", f"127.0.0.1:{HOSTS_PORT + index}",

@@ -2,9 +2,10 @@
 import mmap
 import os
 import subprocess
-import time
 from pathlib import Path
-from typing import Any, Callable
+
+from harness import daemons
+from harness.waiting import Wait
 
 DAY_S = 86400
 PATIENCE_S = 120  # ends a run that hangs; no result depends on speed
@@ -21,12 +22,7 @@ def expect(what: str, got: object, wanted: object) -> None:
         raise Failure(f"{what}: got {got!r:.300}, wanted {wanted!r:.300}")
 
 
-def wait_until(what: str, condition: Callable[[], Any]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not condition():
-        if time.monotonic() > deadline:
-            raise Failure(f"waited {PATIENCE_S} s until {what}")
-        time.sleep(0.25)
+wait_until = Wait(PATIENCE_S, 0.25, Failure).until
 
 
 def expect_tree(folder: Path, wanted: Tree) -> None:
@@ -57,18 +53,12 @@ class World:
         """Steps all clocks. No operation may be running, because it would time out."""
         self._shift_s[0] += round(days * DAY_S)
 
-    def attempt(self, *command: object) -> subprocess.CompletedProcess[str]:
-        """Runs a command with the shifted clock, and leaves its exit status to the caller."""
-        return subprocess.run([str(word) for word in command], env=self._environment, text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, cwd=self.folder,
-                              timeout=2 * PATIENCE_S, check=False)
+    def attempt(self, *command: object, status: int | None = None) -> subprocess.CompletedProcess[str]:
+        """Runs a command with the shifted clock. Without status, any exit status is accepted."""
+        return daemons.run(command, 2 * PATIENCE_S, Failure, status, env=self._environment, cwd=self.folder)
 
     def run(self, *command: object, status: int = 0) -> str:
-        result = self.attempt(*command)
-        if result.returncode != status:
-            raise Failure(f"{' '.join(result.args)}: exit status {result.returncode}, wanted "
-                          f"{status}\n{result.stdout}{result.stderr}")
-        return result.stdout
+        return self.attempt(*command, status=status).stdout
 
     def concordfs(self, *arguments: object, status: int = 0) -> str:
         return self.run(self.program, *arguments, status=status)

@@ -7,9 +7,10 @@ import json
 import os
 import select
 import subprocess
-import time
 from pathlib import Path
 from typing import Any
+
+from harness.waiting import Wait
 
 PATIENCE_S = 60
 FLAGS = [
@@ -105,15 +106,11 @@ class Browser:
 
     def wait_for(self, selector: str, *parts: str) -> str:
         """Returns the text of the first element that contains all parts."""
-        deadline = time.monotonic() + PATIENCE_S
-        while True:
+        for _ in Wait(PATIENCE_S, 0.05).tries():
             for text in self.texts(selector):
                 if all(part in text for part in parts):
                     return text
-            assert time.monotonic() < deadline, (
-                f"no {selector} with {parts} in {self.texts('body')}; errors: {self.errors}"
-            )
-            time.sleep(0.05)
+        raise AssertionError(f"no {selector} with {parts} in {self.texts('body')}; errors: {self.errors}")
 
     def activate(self, selector: str, text: str) -> None:
         """Focuses the element, and presses Enter."""

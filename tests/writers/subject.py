@@ -2,11 +2,11 @@
 
 import mmap
 import os
-import time
 from pathlib import Path
 from typing import Callable, Container, Iterable
 
 from differ.program import HOSTS
+from harness.waiting import Wait
 
 from .difference import Content, Mismatch, describe, expect
 from .sight import Sight
@@ -193,12 +193,7 @@ class Subject:
             raise Mismatch("versions", text)
 
     def wait_until(self, condition: Callable[[], bool], seconds: float | None = None) -> bool:
-        deadline = time.monotonic() + (self.timeout if seconds is None else seconds)
-        while not condition():
-            if time.monotonic() > deadline:
-                return False
-            time.sleep(POLL_SECONDS)
-        return True
+        return Wait(self.timeout if seconds is None else seconds, POLL_SECONDS).holds(condition)
 
     def conflicts(self, host: str) -> frozenset[str]:
         folder = os.path.join(self.mounts[host], ".fs/conflicts")
