@@ -6,7 +6,7 @@ check_LIBRARIES += libstoretest.a
 libstoretest_a_SOURCES = tests/helpers/store.c tests/helpers/store.h tests/helpers/store_checks.c tests/helpers/names_validate.c
 
 # Names, sessions, settings, quota, the system range, rename.
-noinst_HEADERS += tests/unit/mvcc/tree_fixture.h
+noinst_HEADERS += tests/helpers/store_level.h tests/unit/mvcc/tree_fixture.h
 TREE_TEST_LIBS = libstoretest.a libmvcc.a libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) -lpthread
 
 UNIT += tests/unit/mvcc/test_names

@@ -19,6 +19,7 @@
 #include "proto/base/rand.h"
 #include "proto/kv_pb.h"
 #include "tests/helpers/store.h"
+#include "tests/helpers/store_level.h"
 
 #define BATCH 64
 #ifndef VALUE_SIZE
@@ -301,6 +302,7 @@ int main(int argc, char **argv)
         .backend = open_backend(folder, "store"), .cluster_id = 1, .member_id = 1, .create = true};
     struct subject subject = {.stamp = 1};
     must(store_open(&subject.store, &options, &err), &err);
+    subject.index = apply_level(subject.store, LEVEL_KNOWN);
     open_session(&subject);
     for (enum order order = IN_ORDER; order <= RANDOM; order++) {
         run(&bench, NULL, NULL, &subject, order, cost);

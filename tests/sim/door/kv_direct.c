@@ -5,9 +5,8 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
-#include "proto/base/wire.h"
 #include "proto/kv_pb.h"
-#include "proto/level.h"
+#include "tests/helpers/store_level.h"
 
 #define CLUSTER_ID 0x10c0
 #define FIRST_CLOCK 1795000000000000000LL       /* in November 2026 */
@@ -392,20 +391,6 @@ enum err_code kv_direct_init_on(struct kv_direct *direct, struct backend *backen
     return ERR_OK;
 }
 
-static void raise_level(struct kv_direct *direct)
-{
-    struct entry entry = {.term = 1, .index = ++direct->index, .type = ENTRY_CONF_CHANGE_V2};
-    struct buf membership = {0};
-    struct err err = {0};
-    wire_put_u64(&membership, LEVEL_FIELD, LEVEL_KNOWN);
-    store_begin(direct->store);
-    if (store_apply_configuration(direct->store, &entry, buf_bytes(&membership), &err) != ERR_OK ||
-        store_commit(direct->store, &err) != ERR_OK)
-        fail(&err);
-    direct->status.level = LEVEL_KNOWN;
-    buf_release(&membership);
-}
-
 void kv_direct_init(struct kv_direct *direct)
 {
     struct err err = {0};
@@ -413,7 +398,8 @@ void kv_direct_init(struct kv_direct *direct)
     if (kv_direct_init_on(direct, backend_memory_open(memory), &err) != ERR_OK)
         fail(&err);
     direct->memory = memory;
-    raise_level(direct);
+    direct->index = apply_level(direct->store, LEVEL_KNOWN);
+    direct->status.level = LEVEL_KNOWN;
 }
 
 void kv_direct_release(struct kv_direct *direct)

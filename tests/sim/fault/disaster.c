@@ -495,8 +495,8 @@ static void recover_beside_majority(struct disaster *disaster)
 
 /* ---- the phase ---- */
 
-/* Lists the voters of the core, and ends all other hosts. Returns false if they are too few, or of
- * the first release. */
+/* Lists the voters of the core, and ends all other hosts. Returns false if they are too few, or if one
+ * has an older program. */
 static bool gather(struct disaster *disaster)
 {
     struct world *world = disaster->world;

@@ -10,19 +10,11 @@
 #define HASH "$2b$04$abcdefghijklmnopqrstuu"
 #define NOBODY ((struct auth_client){0})
 
-static struct tree *guarded_new(void)
-{
-    struct tree *tree = tree_new();
-    tree->store->level = LEVEL_ACCESS;
-    return tree;
-}
-
 /* Closes the store and opens it again. */
 static void again(struct tree *tree)
 {
     store_close(tree->store);
     tree_reopen(tree);
-    tree->store->level = LEVEL_ACCESS;
 }
 
 /* Returns the credential of user as if it had just logged in. It lives until the next call. */
@@ -74,7 +66,7 @@ static void enable(struct tree *tree)
 
 static void test_refusals(void **state)
 {
-    struct tree *tree = guarded_new();
+    struct tree *tree = tree_new();
     (void)state;
     REFUSED("root user does not exist", .action = AUTH_ENABLE);
     REFUSED("user name is empty", .action = AUTH_USER_ADD, .hash = B(HASH));
@@ -121,7 +113,7 @@ static void test_refusals(void **state)
 
 static void test_limits(void **state)
 {
-    struct tree *tree = guarded_new();
+    struct tree *tree = tree_new();
     char name[16];
     (void)state;
     tree->unchecked = true;
@@ -168,7 +160,7 @@ static struct kv_op range_of(const char *key)
 
 static void test_clients(void **state)
 {
-    struct tree *tree = guarded_new();
+    struct tree *tree = tree_new();
     (void)state;
     /* Without authentication, everyone may use all keys but those of the system range. */
     assert_string_equal(op_as(tree, &NOBODY, put_of("a")), "");
@@ -209,7 +201,7 @@ static void test_clients(void **state)
  * (CVE-2026-33343). */
 static void test_txns(void **state)
 {
-    struct tree *tree = guarded_new();
+    struct tree *tree = tree_new();
     (void)state;
     enable(tree);
     assert_string_equal(grant(tree, "r", "b", B("c"), AUTH_READ | AUTH_WRITE), "");
@@ -243,7 +235,7 @@ static void test_txns(void **state)
 /* Revoking a lease deletes its keys. So using one needs write access to all of its keys. */
 static void test_leases(void **state)
 {
-    struct tree *tree = guarded_new();
+    struct tree *tree = tree_new();
     (void)state;
     enable(tree);
     assert_string_equal(grant(tree, "r", "b", B("c"), AUTH_READ | AUTH_WRITE), "");
@@ -272,7 +264,7 @@ static void test_leases(void **state)
  * disabled. */
 static void test_credentials(void **state)
 {
-    struct tree *tree = guarded_new();
+    struct tree *tree = tree_new();
     const char *old = "revision of auth store is old";
     (void)state;
     enable(tree);
@@ -318,7 +310,7 @@ static uint64_t hash_of(struct tree *tree)
 
 static void test_again(void **state)
 {
-    struct tree *tree = guarded_new(), *other = guarded_new();
+    struct tree *tree = tree_new(), *other = tree_new();
     (void)state;
     enable(tree);
     enable(other);
@@ -344,7 +336,7 @@ static void test_again(void **state)
 /* A store that was installed brings its users (etcd #14571). */
 static void test_installed(void **state)
 {
-    struct tree *tree = guarded_new(), *other = guarded_new();
+    struct tree *tree = tree_new(), *other = tree_new();
     (void)state;
     enable(other);
     assert_string_equal(grant(other, "r", "a", BYTES_EMPTY, AUTH_WRITE), "");
@@ -354,7 +346,8 @@ static void test_installed(void **state)
     struct store_options options = {.backend = backend_memory_open(other->memory),
                                     .cluster_id = TREE_CLUSTER,
                                     .member_id = 1,
-                                    .generation = 1};
+                                    .generation = 1,
+                                    .level = LEVEL_KNOWN};
     assert_ok(store_attach(tree->store, &options, NULL));
     assert_true(store_is_guarded(tree->store));
     assert_int_equal(auth_current(tree->store->auth)->revision, revision);
@@ -371,7 +364,7 @@ static void test_installed(void **state)
 /* Readers see changes with their batch. A repeated request gets its words again. */
 static void test_batches(void **state)
 {
-    struct tree *tree = guarded_new();
+    struct tree *tree = tree_new();
     (void)state;
     tree->group = 3; /* three entries form one batch */
     DO(.action = AUTH_USER_ADD, .user = B("u"));
@@ -400,6 +393,7 @@ static void test_level(void **state)
 {
     struct tree *tree = tree_new();
     (void)state;
+    tree->store->level = LEVEL_ACCESS - 1;
     (void)CHANGE(.action = AUTH_USER_ADD, .user = B("u"));
     assert_int_equal(tree->err.code, ERR_INVALID);
     (void)op_as(tree, &NOBODY, put_of("a"));
@@ -480,7 +474,7 @@ static void test_intervals(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 300; seed++) {
-        struct tree *tree = guarded_new();
+        struct tree *tree = tree_new();
         struct model model = {0};
         struct rand rand;
         rand_init(&rand, seed);

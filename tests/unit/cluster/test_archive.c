@@ -71,7 +71,6 @@ static void a_backup_continues_behind_a_repaired_value(void **state)
     struct tree *tree = tree_new_leveldb();
     uint8_t key[VALUE_ROW_SIZE];
     (void)state;
-    tree->store->level = LEVEL_MOUNTS;
     values_enable(tree->backend);
     struct backend_op row = {.key = index_value_row(key, fill(tree)), .value = filled(2, LARGE)};
     struct buf whole = backup_of(tree, MIB), chunked = {0};

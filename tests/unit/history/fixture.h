@@ -39,7 +39,6 @@ static inline enum err_code put_file(struct tree *tree, const char *key, struct 
 static inline int setup(void **state)
 {
     struct tree *tree = tree_new();
-    tree->store->level = LEVEL_MOUNTS;
     assert_ok(apply(tree,
                     (struct entry_request){.kind = ENTRY_LEASE_GRANT,
                                            .lease = {.id = PIECE_LEASE, .ttl_s = 60}},

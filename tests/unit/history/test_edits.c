@@ -297,7 +297,7 @@ static void wrong_edits_change_nothing(void **state)
         assert_int_equal(put_edit(tree, "/f", &bad[i]), codes[i]);
     tree->store->level = LEVEL_FILES;
     assert_int_equal(put_edit(tree, "/f", &good), ERR_INVALID);
-    tree->store->level = LEVEL_MOUNTS;
+    tree->store->level = LEVEL_KNOWN;
     assert_int_equal(newest(tree), revision);
     assert_ok(put_edit(tree, "/f", &good));
     assert_true(bytes_equal(value_at(tree, B("/f"), 0), B("hello!")));

@@ -258,7 +258,7 @@ static void run_seeds(enum level level, uint64_t count)
     for (uint64_t seed = 1; seed <= count; seed++) {
         struct run *run = mem_xzalloc(sizeof *run);
         run->tree = tree_new();
-        run->tree->store->level = level;
+        tree_set_level(run->tree, level);
         run->tree->unchecked = true;
         rand_init(&run->rand, seed);
         tree_mkdir(run->tree, "/d");
@@ -274,7 +274,7 @@ static void run_seeds(enum level level, uint64_t count)
 static void a_generation_counts_until_the_next_other_change(void **state)
 {
     (void)state;
-    run_seeds(LEVEL_GENERATIONS, 40);
+    run_seeds(LEVEL_KNOWN, 40);
 }
 
 /* Members of 0.3 drop the field when they encode a record again, and all must store equal bytes. */

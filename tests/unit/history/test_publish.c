@@ -44,7 +44,8 @@ static void a_restore_keeps_the_paths_of_its_edits(void **state)
     assert_ok(change(tree, undo));
     assert_int_equal(newest(tree), before + 1);
     /* Only the kept file differs from the restored state. */
-    undo.unchanged_since = undo.revision;
+    undo.unchanged_since = newest(tree);
+    assert_ok(put_file(tree, "/d/b", B("again")));
     assert_ok(change(tree, undo));
     undo.edits = BYTES_EMPTY;
     assert_err(change(tree, undo), CONFLICT);
@@ -164,9 +165,10 @@ static void a_guard_keeps_only_the_base_of_one_that_exists(void **state)
     struct tree *tree = *state;
     assert_ok(put_file(tree, "/d/a", B("old")));
     kv_rev good = newest(tree);
+    tree_set_level(tree, LEVEL_ROLLOUTS - 1);
     assert_err(publish_guarded(tree, "/d/a", false), INVALID);
     assert_err(unguard(tree, good), INVALID);
-    tree->store->level = LEVEL_ROLLOUTS;
+    tree_set_level(tree, LEVEL_KNOWN);
     assert_ok(publish_guarded(tree, "/d/a", true));
     assert_ok(publish_guarded(tree, "/d/b", true));
     assert_int_equal(guard_base(tree), good);
@@ -187,7 +189,6 @@ static void a_guard_keeps_only_the_base_of_one_that_exists(void **state)
 static void a_guarded_rollback_needs_its_guard_and_ends_it(void **state)
 {
     struct tree *tree = *state;
-    tree->store->level = LEVEL_ROLLOUTS;
     assert_ok(put_file(tree, "/d/a", B("old")));
     assert_ok(publish_guarded(tree, "/d/a", false));
     assert_ok(publish_guarded(tree, "/d/b", true));

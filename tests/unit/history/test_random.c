@@ -4,7 +4,6 @@
 #include "proto/base/hash.h"
 #include "proto/base/rand.h"
 #include "proto/history_edit.h"
-#include "proto/level.h"
 #include "proto/revision_set.h"
 #include "tests/helpers/store.h"
 #include "tests/unit/history/fixture.h"
@@ -23,6 +22,7 @@ struct image {
         bool is_file, is_folder;
         uint64_t file, folder;        /* hashes of content and attributes */
         uint64_t content, attributes; /* the parts of file, without the time */
+        kv_time mtime;
         uint64_t id;
         uint32_t links;
     } at[KEY_COUNT];
@@ -65,8 +65,8 @@ static struct image image_at(struct tree *tree, kv_rev revision)
         assert_ok(meta_decode(name.meta, &tree->arena, &meta));
         bool has_mtime =
             meta.has_mtime && meta_times_count(&meta, name.meta_mod_revision, name.mod_revision);
-        uint64_t hash = attribute_hash(&meta) + meta.type +
-                        hash_u64((uint64_t)(has_mtime ? meta.mtime : name.mod_time));
+        image.at[i].mtime = has_mtime ? meta.mtime : name.mod_time;
+        uint64_t hash = attribute_hash(&meta) + meta.type + hash_u64((uint64_t)image.at[i].mtime);
         image.at[i].file = hash_bytes(hash, value_at(tree, bytes_of_text(keys[i]), revision));
         image.at[i].content = hash_bytes(0, value_at(tree, bytes_of_text(keys[i]), revision));
         image.at[i].attributes = attribute_hash(&meta) + meta.type;
@@ -206,6 +206,28 @@ static void change_files(struct run *run)
     }
 }
 
+/* Returns true if two images have the same file at i, whatever its time. */
+static bool is_same_file(const struct image *left, const struct image *right, size_t i)
+{
+    return left->at[i].is_file == right->at[i].is_file &&
+           left->at[i].content == right->at[i].content &&
+           left->at[i].attributes == right->at[i].attributes;
+}
+
+/* Returns source with the times of now, where a restore that sets new times may have left them: a
+ * file has the time of the restore, or has not changed. */
+static struct image with_new_times(const struct run *run, struct image source, kv_rev before)
+{
+    const struct image *now = &run->images[run->noted];
+    for (size_t i = 0; i < KEY_COUNT; i++) {
+        bool is_kept = now->at[i].file == run->images[before].at[i].file;
+        bool has_its_time = is_kept || now->at[i].mtime == run->tree->clock;
+        if (source.at[i].is_file)
+            source.at[i].file = is_same_file(now, &source, i) && has_its_time ? now->at[i].file : 0;
+    }
+    return source;
+}
+
 static void restore_and_check(struct run *run, const char *folder, kv_rev revision, kv_rev source)
 {
     struct tree *tree = run->tree;
@@ -225,19 +247,14 @@ static void restore_and_check(struct run *run, const char *folder, kv_rev revisi
     assert_int_equal(newest(tree), before + (plan.count > 0));
     note_images(run);
     const struct image *now = &run->images[run->noted];
-    assert_equal_in(folder, now, &run->images[source]);
+    struct image expected = run->images[source];
+    if (tree->store->level >= LEVEL_RESTORE_TIMES)
+        expected = with_new_times(run, expected, before);
+    assert_equal_in(folder, now, &expected);
     for (size_t i = 0; i < KEY_COUNT; i++)
         if (!is_in(folder, i))
             assert_int_equal(now->at[i].file, run->images[before].at[i].file);
     assert_int_equal(query(tree, dry_run).count, 0);
-}
-
-/* Returns true if two images have the same file at i, whatever its time. */
-static bool is_same_file(const struct image *left, const struct image *right, size_t i)
-{
-    return left->at[i].is_file == right->at[i].is_file &&
-           left->at[i].content == right->at[i].content &&
-           left->at[i].attributes == right->at[i].attributes;
 }
 
 static bool has_links(const struct run *run, size_t i, kv_rev since)
@@ -533,7 +550,8 @@ static void restores_pins_and_queries_match_the_noted_states(void **state)
         rand_init(&run.rand, seed);
         setup(state);
         run.tree = *state;
-        run.tree->store->level = LEVEL_UNDO;
+        if (seed % 4 == 0) /* restores keep the old times */
+            tree_set_level(run.tree, LEVEL_RESTORE_TIMES - 1);
         for (int step = 0; step < STEPS; step++)
             take_step(&run);
         walk(run.tree, SIZE_MAX);

@@ -250,9 +250,10 @@ static void new_times_go_to_the_files_that_are_written(void **state)
     assert_ok(put_file(tree, "/d/twin", B("same")));
     tree_put(tree, "/d/touched", "same");
     kv_time touched = mtime_of(tree, "/d/touched"), twin = mtime_of(tree, "/d/twin");
+    tree_set_level(tree, LEVEL_ROLLOUTS - 1);
     assert_err(change(tree, undo), INVALID);
 
-    tree->store->level = LEVEL_ROLLOUTS;
+    tree_set_level(tree, LEVEL_ROLLOUTS);
     assert_ok(change(tree, undo));
     for (size_t i = 0; i < ARRAY_COUNT(written); i++) {
         assert_string_equal(tree_value(tree, written[i]), "old");
@@ -270,7 +271,7 @@ static void a_restore_renews_times_from_its_level_on(void **state)
     struct tree *tree = *state;
     for (unsigned level = LEVEL_RESTORE_TIMES - 1; level <= LEVEL_RESTORE_TIMES; level++) {
         bool renews = level == LEVEL_RESTORE_TIMES;
-        config_set_level(tree->store->config, tree->store->level = level);
+        tree_set_level(tree, level);
         tree_put(tree, "/d/changed", "old");
         tree_put(tree, "/d/touched", "same");
         kv_time old = mtime_of(tree, "/d/changed");
@@ -295,7 +296,6 @@ static void a_rollback_overdraws_the_quota(void **state)
 {
     struct tree *tree = *state;
     char key[1000];
-    tree->store->level = LEVEL_ROLLOUTS;
     for (int i = 0; i < 1000; i++) {
         (void)snprintf(key, sizeof key, "/d/%0200d/%0200d/%0200d", 0, 0, i);
         assert_ok(put_file(tree, key, B("good")));
@@ -306,8 +306,7 @@ static void a_rollback_overdraws_the_quota(void **state)
                                             .del = {.key = B("/d/"), .range_end = B("/d0")}}));
     assert_ok(put_file(tree, KV_CONFIG_PREFIX "quota", B("1048576")));
     uint64_t before = usage(tree).used;
-    config_set_level(tree->store->config, LEVEL_RESTORE_TIMES); /* new times alone do not */
-    assert_err(change(tree, undo), NO_SPACE);
+    assert_err(change(tree, undo), NO_SPACE); /* new times alone do not */
     undo.has_new_times = true;
     assert_ok(change(tree, undo));
     assert_string_equal(tree_value(tree, key), "good");

@@ -15,7 +15,6 @@ static struct {
 static int setup_undo(void **state)
 {
     setup(state);
-    ((struct tree *)*state)->store->level = LEVEL_UNDO;
     command.count = 0;
     return 0;
 }
@@ -196,7 +195,7 @@ static void limits_levels_and_compaction_refuse(void **state)
     own(tree);
     tree->store->level = LEVEL_MOUNTS;
     assert_err(undo(tree, ""), INVALID);
-    tree->store->level = LEVEL_UNDO;
+    tree->store->level = LEVEL_KNOWN;
     assert_ok(put_file(tree, KV_CONFIG_PREFIX "rename_keys", B("1")));
     assert_err(undo(tree, ""), TOO_WIDE);
     assert_ok(put_file(tree, KV_CONFIG_PREFIX "rename_keys", B("2")));

@@ -7,14 +7,15 @@
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
 #include "tests/helpers/store.h"
+#include "tests/helpers/store_level.h"
 #include "tests/test.h"
 
 #define B(text) BYTES_LITERAL(text)
 
 static const struct store_options fixture_options = {
-    .cluster_id = 7, .member_id = 1, .generation = 2, .create = true};
+    .cluster_id = 7, .member_id = 1, .generation = 2, .level = LEVEL_KNOWN, .create = true};
 
-static inline struct store *fixture_open(struct backend *backend)
+static inline struct store *fixture_open_bare(struct backend *backend)
 {
     struct store_options options = fixture_options;
     struct store *store = NULL;
@@ -22,6 +23,15 @@ static inline struct store *fixture_open(struct backend *backend)
     options.backend = backend;
     if (store_open(&store, &options, &err) != ERR_OK)
         fail_msg("%s", err.text);
+    return store;
+}
+
+/* A new store gets LEVEL_KNOWN by its first entry. */
+static inline struct store *fixture_open(struct backend *backend)
+{
+    struct store *store = fixture_open_bare(backend);
+    if (!store_applied(store))
+        apply_level(store, LEVEL_KNOWN);
     return store;
 }
 

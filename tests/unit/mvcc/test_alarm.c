@@ -176,7 +176,6 @@ static void the_default_quota_counts_without_a_setting(void **state)
     struct member *member = *state;
     struct entry_request request = {.kind = ENTRY_QUOTA, .default_quota = 5 * QUOTA_DEFAULT};
     struct store_result result;
-    member->store->level = LEVEL_FILES;
     fixture_put(member->store, B(KV_CONFIG_PREFIX "quota"), B("90000000"));
     assert_ok(fixture_apply(member->store, &request, &result, NULL));
     assert_int_equal(quota_of(member->store), 90000000);
@@ -220,7 +219,7 @@ static void batches_do_not_matter(void **state)
     store_begin(store);
     for (size_t i = 0; i < ARRAY_COUNT(requests); i++) {
         struct store_result result;
-        struct entry entry = {.term = 1, .index = i + 1,
+        struct entry entry = {.term = 1, .index = i + 2,
                               .payload = entry_request_encode(&requests[i])};
         assert_ok(store_apply(store, &entry, false, &result, NULL));
         assert_int_equal(result.code, wanted[i]);

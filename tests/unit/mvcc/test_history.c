@@ -4,7 +4,6 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/base/limits.h"
 #include "proto/base/rand.h"
-#include "proto/level.h"
 
 static struct store_history history_of(struct store *store)
 {
@@ -69,7 +68,7 @@ static void the_count_is_made_again_behind_another_program(void **state)
     assert_int_equal(history_of(member->store).live, live);
 }
 
-/* The fixture stamps entry N with 1000 * N; entry N makes revision N + 1. */
+/* The fixture stamps entry N with 1000 * N; entry N makes revision N, after the level. */
 static void revisions_are_found_by_time(void **state)
 {
     struct member *member = *state;
@@ -79,8 +78,8 @@ static void revisions_are_found_by_time(void **state)
     for (int i = 0; i < 300; i++)
         fixture_put(member->store, B("/a"), B("1"));
     for (kv_rev want = 2; want <= 301; want += 7) {
-        assert_ok(store_revision_at(member->store, (want - 1) * 1000 + 999, INT64_MAX, 1000, &found,
-                                    NULL));
+        assert_ok(
+            store_revision_at(member->store, want * 1000 + 999, INT64_MAX, 1000, &found, NULL));
         assert_int_equal(found, want);
     }
     assert_ok(store_revision_at(member->store, INT64_MAX, INT64_MAX, 1000, &found, NULL));
@@ -89,7 +88,7 @@ static void revisions_are_found_by_time(void **state)
     fixture_walk(member->store, 100);
     assert_ok(store_revision_at(member->store, 50000, INT64_MAX, 1000, &found, NULL));
     assert_int_equal(found, 100);
-    assert_ok(store_revision_at(member->store, 100000, INT64_MAX, 1000, &found, NULL));
+    assert_ok(store_revision_at(member->store, 101000, INT64_MAX, 1000, &found, NULL));
     assert_int_equal(found, 101);
     /* The search looks at no more than 50 revisions above the floor. */
     assert_ok(store_revision_at(member->store, INT64_MAX, INT64_MAX, 50, &found, NULL));
@@ -104,7 +103,6 @@ static void a_wrong_time_hides_no_younger_one(void **state)
     struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = B("/a"), .value = B("1")}};
     struct store_result result;
     kv_rev found;
-    member->store->level = LEVEL_TIMES;
     for (size_t i = 0; i < ARRAY_COUNT(times); i++) {
         struct entry_request request = {
             .kind = ENTRY_TXN, .time = times[i], .txn = {.success = &op, .success_count = 1}};
@@ -179,7 +177,7 @@ static void the_reason_of_a_compaction_is_kept(void **state)
     fixture_walk(member->store, 2);
     member_reopen(member);
     assert_int_equal(history_of(member->store).reason, KV_HISTORY_QUOTA);
-    assert_int_equal(history_of(member->store).since, 1000);
+    assert_int_equal(history_of(member->store).since, 2000);
     request.number = 77; /* an unknown reason */
     request.compact.revision = 3;
     assert_ok(fixture_apply(member->store, &request, &result, NULL));

@@ -643,6 +643,7 @@ static void test_adopt_fails_anywhere(void **state)
     }
     struct store_options options = receiver_options;
     options.backend = backend_memory_open(memory);
+    options.level = LEVEL_KNOWN;
     assert_ok(store_open(&store, &options, NULL));
     assert_int_equal(hash_of(store), hash);
     store_close(store);

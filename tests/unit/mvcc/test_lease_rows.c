@@ -525,6 +525,7 @@ static void a_restart_knows_them(void **state)
     (void)state;
     assert_ok(grant(tree, 1, 60));
     assert_ok(grant(tree, 2, 30));
+    raft_index granted = tree->index;
     put(tree, "/a", "1", 2);
     assert_ok(renew(tree, 1));
     raft_index renewed = tree->index;
@@ -540,7 +541,7 @@ static void a_restart_knows_them(void **state)
     assert_true(lessor_due(lessor, 1060 * SECOND, &due));
     assert_int_equal(due.id, 1);
     assert_int_equal(due.renewed, renewed);
-    assert_true(expire(tree, 2, 2));
+    assert_true(expire(tree, 2, granted));
     assert_null(tree_value(tree, "/a"));
     lessor_free(lessor);
     finish(tree);

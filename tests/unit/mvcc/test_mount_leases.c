@@ -12,7 +12,6 @@ static int setup(void **state)
 {
     static struct member member;
     member_begin(&member);
-    member.store->level = LEVEL_MOUNTS;
     *state = &member;
     return 0;
 }
@@ -101,7 +100,7 @@ static void a_lease_from_before_the_upgrade_gets_its_owner(void **state)
     assert_ok(lease(store, ENTRY_LEASE_GRANT, CLIENT));
     assert_int_equal(count_leases(store, CLIENT), 1);
     assert_ok(fixture_op(store, leased_put(KV_PIECE_PREFIX "0000000000000001", 1), NULL));
-    store->level = LEVEL_MOUNTS;
+    store->level = LEVEL_KNOWN;
     assert_hidden(store);
     assert_ok(lease(store, ENTRY_LEASE_RENEW, OWNER));
     assert_int_equal(count_leases(store, OWNER), 1);
@@ -147,7 +146,7 @@ static void the_overdraft_is_bounded_until_a_compaction(void **state)
     use_up_the_overdraft(member->store);
     member_reopen(member);
     struct store *store = member->store;
-    store->level = LEVEL_MOUNTS;
+    store->level = LEVEL_KNOWN;
     assert_err(fixture_op(store, leased_put(LOCK, 60UL * KIB), NULL), NO_SPACE);
     kv_rev revision = store_revision(store);
     assert_ok(fixture_compact(store, revision));

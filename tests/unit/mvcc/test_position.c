@@ -51,7 +51,7 @@ static void test_batches_do_not_matter(void **state)
     apply(left.store, ENTRIES, 1, true, one);
     apply(right.store, ENTRIES, 13, false, many);
     assert_memory_equal(one, many, sizeof one);
-    for (size_t i = 1; i <= ENTRIES; i++)
+    for (size_t i = 2; i <= ENTRIES; i++)
         assert_int_not_equal(one[i], one[i - 1]);
     struct store_position position = store_position(left.store);
     assert_int_equal(position.index, ENTRIES);
@@ -82,7 +82,7 @@ static void test_restart_goes_on(void **state)
 static void test_configurations(void **state)
 {
     (void)state;
-    struct entry entry = {.term = 1, .index = 1, .type = ENTRY_CONF_CHANGE_V2};
+    struct entry entry = {.term = 1, .index = 2, .type = ENTRY_CONF_CHANGE_V2};
     uint64_t hashes[2];
     for (size_t i = 0; i < 2; i++) {
         struct member member;

@@ -5,7 +5,6 @@
 #include "mvcc/store/scrub.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
-#include "proto/level.h"
 #include "mvcc/home/home_files.h"
 #include "tests/unit/mvcc/home_fixture.h"
 
@@ -15,16 +14,10 @@ static struct store *store_at_level(unsigned level)
 {
     struct store_options options = sender_options;
     struct store *store = NULL;
-    struct buf membership = {0};
     options.backend = backend_memory_lone();
     options.level = LEVEL_KNOWN;
     assert_ok(store_open(&store, &options, NULL));
-    wire_put_some_u64(&membership, LEVEL_FIELD, level);
-    store_begin(store);
-    assert_ok(store_apply_configuration(store, &(struct entry){.term = 1, .index = 1},
-                                        buf_bytes(&membership), NULL));
-    assert_ok(store_commit(store, NULL));
-    buf_release(&membership);
+    apply_level(store, level);
     fill(store, 1, 10);
     return store;
 }

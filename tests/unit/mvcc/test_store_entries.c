@@ -12,13 +12,21 @@ struct world {
     struct arena arena;
 };
 
-static int setup(void **state)
+/* For the tests of a store's first entry. */
+static int setup_bare(void **state)
 {
     struct world *world = calloc(1, sizeof(*world));
     world->memory = backend_memory_new(0);
     world->backend = backend_memory_open(world->memory);
-    world->store = fixture_open(world->backend);
+    world->store = fixture_open_bare(world->backend);
     *state = world;
+    return 0;
+}
+
+static int setup(void **state)
+{
+    setup_bare(state);
+    apply_level(((struct world *)*state)->store, LEVEL_KNOWN);
     return 0;
 }
 
@@ -65,6 +73,7 @@ static void test_refusals(void **state)
             ERR_NOT_FOUND, "requested lease not found");
     refused(world, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = B("/x"), .ignore_value = true}},
             ERR_INVALID, "key not found");
+    fixture_put(world->store, B(KV_CONFIG_PREFIX "max_file_size"), B("1048576"));
     refused(world,
             (struct kv_op){.kind = KV_OP_PUT,
                            .put = {.key = B("/x"), .value = bytes_of(large, sizeof(large))}},
@@ -304,8 +313,8 @@ static void test_sorts_and_filters(void **state)
     assert_int_equal(result.total, 3);
     assert_bytes_equal(result.items[0].key, B("/a"));
     assert_bytes_equal(result.items[0].value, B("3"));
-    assert_int_equal(result.items[0].create_time, 1000);
-    assert_int_equal(result.items[0].mod_time, 4000);
+    assert_int_equal(result.items[0].create_time, 2000);
+    assert_int_equal(result.items[0].mod_time, 5000);
     range = (struct kv_range){.key = B("/"), .range_end = B("0"), .count_only = true, .limit = 1};
     result = range_of(world, range);
     assert_int_equal(result.count, 0);
@@ -322,13 +331,13 @@ static void test_times(void **state)
     fixture_delete(world->store, B("/a"));
     fixture_put(world->store, B("/b"), B("3"));
     assert_ok(store_time(world->store, 3, &time, NULL));
-    assert_int_equal(time, 2000);
+    assert_int_equal(time, 3000);
     assert_err(store_time(world->store, 1, &time, NULL), NOT_FOUND);
     assert_err(store_time(world->store, 6, &time, NULL), NOT_FOUND);
     assert_int_equal(fixture_compact(world->store, 4), ERR_OK);
     fixture_walk(world->store, 4);
     assert_ok(store_time(world->store, 4, &time, NULL));
-    assert_int_equal(time, 3000);
+    assert_int_equal(time, 4000);
     assert_int_equal(fixture_compact(world->store, 5), ERR_OK);
     fixture_walk(world->store, 5);
     assert_err(store_time(world->store, 4, &time, NULL), NOT_FOUND);
@@ -660,6 +669,7 @@ static void test_format_example(void **state)
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define BARE(name) cmocka_unit_test_setup_teardown(name, setup_bare, teardown)
 
 int main(void)
 {
@@ -670,11 +680,11 @@ int main(void)
         TEST(test_floor_changed_a_key_twice), TEST(test_batches_do_not_matter),
         TEST(test_sorts_and_filters),
         TEST(test_times), TEST(test_value_with_owners), TEST(test_told_again),
-        TEST(test_entries_without_effect), TEST(test_configuration), TEST(test_changes),
+        BARE(test_entries_without_effect), BARE(test_configuration), TEST(test_changes),
         TEST(test_names_above_come_and_go), TEST(test_a_move_is_noted),
         TEST(test_wrong_identity), cmocka_unit_test(test_empty_is_not_created),
-        TEST(test_damaged_rows), TEST(test_checkpoint), TEST(test_free_checkpoint),
-        TEST(test_format_example), cmocka_unit_test(test_key_before_damage_is_read),
+        TEST(test_damaged_rows), BARE(test_checkpoint), TEST(test_free_checkpoint),
+        BARE(test_format_example), cmocka_unit_test(test_key_before_damage_is_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -202,7 +202,7 @@ static enum err_code open_faulty(unsigned fail_at, struct store **ret, struct fa
     struct err err;
     struct faulty *faulty = faulty_new(backend_memory_open(memory));
     struct store_options options = {.backend = &faulty->base, .cluster_id = TREE_CLUSTER,
-                                    .member_id = 1, .generation = 1};
+                                    .member_id = 1, .generation = 1, .level = LEVEL_KNOWN};
     faulty->fail_at = fail_at;
     *ret_faulty = faulty;
     enum err_code code = store_open(ret, &options, &err);

@@ -16,7 +16,6 @@
 #include "mvcc/backend/values_internal.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
-#include "proto/level.h"
 #include "tests/helpers/store.h"
 #include "tests/unit/mvcc/home_fixture.h"
 
@@ -630,17 +629,6 @@ static void the_collector_never_undoes_a_write(void **state)
 
 /* ---- the store ---- */
 
-static void set_level(struct store *store, unsigned level)
-{
-    struct buf membership = {0};
-    struct entry entry = {.term = 1, .index = store_applied(store) + 1};
-    wire_put_some_u64(&membership, LEVEL_FIELD, level);
-    store_begin(store);
-    assert_ok(store_apply_configuration(store, &entry, buf_bytes(&membership), NULL));
-    assert_ok(store_commit(store, NULL));
-    buf_release(&membership);
-}
-
 static size_t count_value_files(const struct home_copy *copy)
 {
     size_t count = 0;
@@ -654,8 +642,8 @@ static void a_store_migrates_at_its_level_and_keeps_its_hash(void **state)
     (void)state;
     struct source disk = source_new(true), memory = source_new(false);
     for (unsigned level = LEVEL_MOUNTS - 1; level <= LEVEL_MOUNTS; level++) {
-        set_level(disk.store, level);
-        set_level(memory.store, level);
+        apply_level(disk.store, level);
+        apply_level(memory.store, level);
         fill(disk.store, 0, 90);
         fill(memory.store, 0, 90);
         uint64_t size = values_disk_size(disk.backend);
@@ -679,7 +667,7 @@ static void a_copy_outlives_the_collector(void **state)
     struct place place = place_new(true);
     struct store_options options = receiver_options;
     struct store_mark mark;
-    set_level(source.store, LEVEL_MOUNTS);
+    apply_level(source.store, LEVEL_MOUNTS);
     assert_ok(collect(source.backend));
     uint64_t hash = hash_of(source.store), pass = 0;
     struct home_copy *copy = copy_of(&source.place, source.store, source.backend);
@@ -711,7 +699,7 @@ static void a_damaged_value_does_not_spread(void **state)
     struct source source = source_new(true);
     struct place place = place_new(true);
     char *folder = mem_xformat("%s/store", source.place.folder);
-    set_level(source.store, LEVEL_MOUNTS);
+    apply_level(source.store, LEVEL_MOUNTS);
     assert_ok(collect(source.backend));
     overwrite(path_of(folder, 1), 100);
     struct home_copy *copy = copy_of(&source.place, source.store, source.backend);

@@ -1,4 +1,4 @@
-/* A store in memory, and short words to change it: one entry, one batch each. The names are compared
+/* A store in memory at LEVEL_KNOWN, and short words to change it: one entry, one batch each. The names are compared
  * with the keys after every change. */
 #ifndef TESTS_UNIT_TREE_FIXTURE_H
 #define TESTS_UNIT_TREE_FIXTURE_H
@@ -11,6 +11,7 @@
 #include "proto/kv_pb.h"
 #include "proto/meta.h"
 #include "tests/helpers/store.h"
+#include "tests/helpers/store_level.h"
 
 #define B(text) BYTES_LITERAL(text)
 #define TREE_CLUSTER 77
@@ -49,9 +50,22 @@ static inline struct tree *tree_reopen(struct tree *tree)
                                     .cluster_id = TREE_CLUSTER,
                                     .member_id = 1,
                                     .generation = 1,
+                                    .level = LEVEL_KNOWN,
                                     .create = true};
     tree->backend = options.backend;
     assert_ok(store_open(&tree->store, &options, NULL));
+    return tree;
+}
+
+static inline void tree_set_level(struct tree *tree, unsigned level)
+{
+    tree->index = apply_level(tree->store, level);
+}
+
+static inline struct tree *tree_begin(struct tree *tree)
+{
+    tree->clock = 1000 * SECOND;
+    tree_set_level(tree_reopen(tree), LEVEL_KNOWN);
     return tree;
 }
 
@@ -59,8 +73,7 @@ static inline struct tree *tree_new(void)
 {
     struct tree *tree = calloc(1, sizeof(*tree));
     tree->memory = backend_memory_new(0);
-    tree->clock = 1000 * SECOND;
-    return tree_reopen(tree);
+    return tree_begin(tree);
 }
 
 /* On LevelDB. */
@@ -68,8 +81,7 @@ static inline struct tree *tree_new_leveldb(void)
 {
     struct tree *tree = calloc(1, sizeof(*tree));
     tree->folder = test_folder_new();
-    tree->clock = 1000 * SECOND;
-    return tree_reopen(tree);
+    return tree_begin(tree);
 }
 
 static inline void tree_free(struct tree *tree)
