@@ -27,8 +27,6 @@ static const struct {
 } problems[] = {
     {"alarm:NOSPACE", STATUS_LAST_ERROR, STATUS_PROBLEM_NO_SPACE},
     {"the store is damaged", STATUS_LAST_ERROR, STATUS_PROBLEM_STORE_DAMAGED},
-    {"closed: ", STATUS_CLIENT_ACCESS, STATUS_PROBLEM_CLIENT_PORT},
-    {"open: ", STATUS_CLIENT_ACCESS, STATUS_PROBLEM_CLIENT_PORT},
     {": not reachable", STATUS_SCRUB, STATUS_PROBLEM_SCRUB_STALLED},
     {": waiting for disk space", STATUS_SCRUB, STATUS_PROBLEM_SCRUB_STALLED},
 };

@@ -42,7 +42,7 @@ static void make_older(struct status_report *report)
             field->number = 0;
         else
             field->text = "";
-        if (field->problem > STATUS_PROBLEM_KEEPER_LOST)
+        if (field->problem == STATUS_PROBLEM_SCRUB_STALLED)
             field->problem = STATUS_PROBLEM_NONE;
     }
 }
