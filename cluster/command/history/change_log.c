@@ -111,8 +111,6 @@ void change_log_filter(struct change_log *log, struct log_filter filter)
 
 void change_log_free(struct change_log *log)
 {
-    if (!log)
-        return;
     for (size_t i = 0; i < TEMPORARIES_MAX; i++)
         buf_release(&log->temporaries[i].key);
     change_list_release(&log->changes);

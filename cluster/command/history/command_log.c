@@ -230,9 +230,8 @@ static struct gathered *begin_command(struct command_log *log, const struct log_
 static struct gathered *assign(struct command_log *log, const struct log_step *step)
 {
     struct gathered *command = find_command(log, step);
-    size_t span_max = log->query.span_max;
-    bool is_full = command && log->step_count - command->start >=
-                                  (span_max ? span_max : command_span_max(&command->last.note));
+    bool is_full =
+        command && log->step_count - command->start >= command_span_max(&command->last.note);
     if (is_full) {
         command->is_partial = true;
         list_remove(&command->bucket_link);

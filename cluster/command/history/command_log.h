@@ -32,7 +32,6 @@ struct command_query {
     bool only_deletions;
     /* Saves requests. The sources (command_log_source) are then further than the entries need. */
     bool is_read_to_end;
-    size_t span_max; /* replaces command_span_max, for a reader that needs no whole command */
 };
 
 struct command_entry {

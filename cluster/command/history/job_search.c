@@ -1,14 +1,11 @@
 /* The log can only be read backwards. So the search begins some way after the command, starts a new
- * extent at each pause until it reaches the command, and ends at the first pause before it.
- *
- * It crosses a large earlier command in strides, so that a small undo after it stays cheap. */
+ * extent at each pause until it reaches the command, and ends at the first pause before it. */
 #include "cluster/command/history/job_search.h"
 
 #include "cluster/command/history/command_rule.h"
 #include "proto/job.h"
 
 #define SERIES_PAUSE_NS (5 * (kv_time)NS_PER_S)
-#define STRIDE_MIN 256 /* revisions; fewer are cheaper to read */
 
 struct search {
     const struct undo *undo;
@@ -17,7 +14,9 @@ struct search {
      * revision is 0 before the first. */
     struct command_step later;
     struct note later_note;
-    size_t streak; /* of steps in one earlier command, up to later */
+    /* The steps of the command of later that were read in a row: the newest, and their number. */
+    kv_rev run_last;
+    size_t run_size;
 };
 
 struct source {
@@ -43,6 +42,21 @@ static void extend(const struct search *search, const struct log_step *step, boo
         is_before || is_after || step->note.author.process != undo->note.author.process;
 }
 
+static void note_large(struct search *search, const struct log_step *step, bool is_one_command)
+{
+    struct found_job *found = &search->found;
+    if (!is_one_command) {
+        search->run_last = step->revision;
+        search->run_size = 0;
+    }
+    if (++search->run_size == JOB_LARGE_REVISIONS && found->large_count < JOB_LARGE_MAX)
+        found->large[found->large_count++] =
+            (struct large_command){.revisions.last = search->run_last, .author = step->note.author};
+    struct large_command *last = found->large_count ? &found->large[found->large_count - 1] : NULL;
+    if (last && last->revisions.last == search->run_last)
+        last->revisions.first = step->revision;
+}
+
 /* Returns false if no earlier step can belong to the job. */
 static bool take_step(struct search *search, const struct log_step *step)
 {
@@ -61,8 +75,7 @@ static bool take_step(struct search *search, const struct log_step *step)
     extend(search, step, is_one_command || is_one_job, &search->found.whole);
     extend(search, step, is_one_command || (is_one_job && pause_ns <= SERIES_PAUSE_NS),
            &search->found.series);
-    search->streak =
-        is_one_command && step->revision < search->undo->first ? search->streak + 1 : 0;
+    note_large(search, step, is_one_command);
     search->later_note.author = step->note.author;
     search->later_note.action = step->note.action;
     search->later = (struct command_step){step->revision, step->time, &search->later_note};
@@ -79,74 +92,26 @@ static struct source *newest_source(struct source *sources, size_t count)
     return newest;
 }
 
-/* Makes source begin at until, where scope has this name. scope may borrow from source. */
-static enum err_code begin_at(const struct undo *undo, struct history_scope scope, kv_rev until,
-                              struct source *source, struct err *err)
-{
-    struct change_log *log = change_log_new(undo->client, scope, 0, until);
-    change_log_free(source->log);
-    source->log = log;
-    change_log_skim(log);
-    return change_log_next_step(log, &source->step, err);
-}
-
-/* Finds a distant step of the command of search->later that is so close in time that no pause can
- * lie between the two. Without one, *ret is 0. */
-static enum err_code find_stride(const struct search *search, struct history_scope scope,
-                                 kv_rev *ret, struct err *err)
-{
-    const struct command_step *later = &search->later;
-    struct source probe = {0};
-    enum err_code code = ERR_OK;
-    *ret = 0;
-    for (kv_rev stride = COMMAND_GAP_MAX; !code && !*ret && stride >= STRIDE_MIN; stride /= 2) {
-        if (stride >= later->revision)
-            continue;
-        code = begin_at(search->undo, scope, later->revision - stride, &probe, err);
-        const struct log_step *step = code ? NULL : probe.step;
-        if (step && later->time - step->time <= SERIES_PAUSE_NS &&
-            command_includes(later,
-                             &(struct command_step){step->revision, step->time, &step->note}))
-            *ret = step->revision;
-    }
-    change_log_free(probe.log);
-    return code;
-}
-
-/* Moves all sources to the end of a stride in scope, if there is one. */
-static enum err_code take_stride(struct search *search, struct history_scope scope,
-                                 struct source *sources, struct err *err)
-{
-    kv_rev end;
-    enum err_code code = find_stride(search, scope, &end, err);
-    if (!end)
-        search->streak = 0;
-    for (size_t i = 0; !code && end && i < search->undo->scope_count; i++)
-        if (sources[i].step && sources[i].step->revision > end)
-            code = begin_at(search->undo, sources[i].step->scope, end, &sources[i], err);
-    return code;
-}
-
 static enum err_code search_from(const struct undo *undo, kv_rev until, struct found_job *ret,
                                  struct err *err)
 {
     struct job_extent command = {.revisions = {undo->first, undo->last}};
-    struct search search = {.undo = undo, .found = {command, command}, .later_note = undo->note};
+    struct search search = {
+        .undo = undo, .found = {.whole = command, .series = command}, .later_note = undo->note};
     struct arena arena = {0};
     struct source *sources = ARENA_NEW_ARRAY(&arena, struct source, undo->scope_count), *source;
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < undo->scope_count; i++) {
-        sources[i] = (struct source){0};
+        sources[i].log = change_log_new(undo->client, undo->scopes[i], 0, until);
+        change_log_skim(sources[i].log);
         if (!code)
-            code = begin_at(undo, undo->scopes[i], until, &sources[i], err);
+            code = change_log_next_step(sources[i].log, &sources[i].step, err);
     }
     while (!code && (source = newest_source(sources, undo->scope_count))) {
         bool is_repeated = source->step->revision == search.later.revision; /* by another scope */
         if (!is_repeated && !take_step(&search, source->step))
             break;
         code = change_log_next_step(source->log, &source->step, err);
-        if (!code && source->step && search.streak >= STRIDE_MIN)
-            code = take_stride(&search, source->step->scope, sources, err);
     }
     for (size_t i = 0; i < undo->scope_count; i++)
         change_log_free(sources[i].log);

@@ -13,11 +13,22 @@ struct job_extent {
     bool has_other_commands;       /* than that of the undo */
 };
 
+#define JOB_LARGE_REVISIONS 1000
+#define JOB_LARGE_MAX 5
+
+/* A command with at least JOB_LARGE_REVISIONS, and no other step of the session in between. */
+struct large_command {
+    struct revision_run revisions;
+    struct author author;
+};
+
 struct found_job {
     struct job_extent whole;
     /* The part around the command that has no pause above 5 s. At a prompt, it tells a loop from
      * what the user typed shortly before. */
     struct job_extent series;
+    struct large_command large[JOB_LARGE_MAX]; /* newest first; some may lie outside whole */
+    size_t large_count;
 };
 
 /* Searches for the job of the one command that undo has prepared or applied. Errors: those of

@@ -18,7 +18,6 @@
 #define COPIES_NAMED_MAX 5
 #define DISTANT_NAMED_MAX 5
 #define DISTANT_READ_MAX 100 /* commands, including those of other sessions */
-#define DISTANT_SPAN_MAX 256 /* revisions of a command; more would only make its count exact */
 
 static void print_selection(const struct undo_advice *advice, const char *purpose,
                             struct undo_selection selection)
@@ -198,18 +197,15 @@ struct distant_commands {
 };
 
 /* The line is escaped also for a pipe, where a part of a file's name could pass for an offer. */
-static void name_command(const struct undo_advice *advice, const struct command_entry *entry,
+static void name_command(const struct undo_advice *advice, const struct log_entry *net,
                          struct buf *ret)
 {
-    const struct log_entry *net = &entry->net;
     struct buf line = {0};
     buf_append_format(&line, "    revision %" PRId64 " (", net->revision);
     buf_append(&line, describe_program(&net->note.author));
     buf_append_format(&line, ") %s ", describe_kind(net->changes[0].kind));
     describe_change(&advice->invocation->location, &net->changes[0], &line);
-    if (entry->is_partial)
-        buf_append_format(&line, ", and made more changes");
-    else if (net->change_count > 1)
+    if (net->change_count > 1)
         buf_append_format(&line, ", and made %zu more change%s", net->change_count - 1,
                           net->change_count > 2 ? "s" : "");
     terminal_escape(buf_bytes(&line), TERMINAL_NAME, ret);
@@ -217,9 +213,16 @@ static void name_command(const struct undo_advice *advice, const struct command_
     buf_release(&line);
 }
 
+/* Returns false if the list has no room for another line. */
+static bool take_line(struct distant_commands *distant)
+{
+    distant->is_incomplete |= ++distant->named_count > DISTANT_NAMED_MAX;
+    return !distant->is_incomplete;
+}
+
 /* Adds the session's commands among revisions, newest first. */
-static void add_distant(const struct undo_advice *advice, struct revision_run revisions,
-                        struct distant_commands *distant)
+static void read_commands(const struct undo_advice *advice, struct revision_run revisions,
+                          struct distant_commands *distant)
 {
     const struct undo *undo = advice->undo;
     if (revisions.first > revisions.last)
@@ -227,7 +230,6 @@ static void add_distant(const struct undo_advice *advice, struct revision_run re
     struct command_query query = undo_query(undo);
     query.since = revisions.first - 1;
     query.until = revisions.last;
-    query.span_max = DISTANT_SPAN_MAX;
     struct command_log *log = command_log_new(undo->client, &query);
     while (!distant->is_incomplete) {
         const struct command_entry *entry = NULL;
@@ -235,22 +237,39 @@ static void add_distant(const struct undo_advice *advice, struct revision_run re
                                  command_log_next(log, &entry, &(struct err){0}) != ERR_OK;
         if (distant->is_incomplete || !entry)
             break;
-        if (!job_has_same_session(&undo->note, &entry->net.note))
-            continue;
-        distant->is_incomplete = ++distant->named_count > DISTANT_NAMED_MAX;
-        if (!distant->is_incomplete)
-            name_command(advice, entry, &distant->lines);
-        distant->is_incomplete |= entry->is_partial;
+        if (job_has_same_session(&undo->note, &entry->net.note) && take_line(distant))
+            name_command(advice, &entry->net, &distant->lines);
     }
     command_log_free(log);
+}
+
+/* As read_commands, but a large command is only named: its effect would cost far more than the
+ * undo of a small one. */
+static void add_distant(const struct undo_advice *advice, const struct found_job *job,
+                        struct revision_run revisions, struct distant_commands *distant)
+{
+    for (size_t i = 0; i < job->large_count; i++) {
+        struct revision_run large = job->large[i].revisions;
+        if (large.first < revisions.first || large.last > revisions.last)
+            continue;
+        read_commands(advice, (struct revision_run){large.last + 1, revisions.last}, distant);
+        revisions.last = large.first - 1;
+        if (!take_line(distant))
+            break;
+        buf_append_format(&distant->lines, "    revisions %" PRId64 " to %" PRId64 " (",
+                          large.first, large.last);
+        terminal_escape(describe_program(&job->large[i].author), TERMINAL_NAME, &distant->lines);
+        buf_append_format(&distant->lines, "), a large command\n");
+    }
+    read_commands(advice, revisions, distant);
 }
 
 static void print_distant(const struct undo_advice *advice, const struct found_job *job)
 {
     struct revision_run whole = job->whole.revisions, series = job->series.revisions;
     struct distant_commands distant = {0};
-    add_distant(advice, (struct revision_run){series.last + 1, whole.last}, &distant);
-    add_distant(advice, (struct revision_run){whole.first, series.first - 1}, &distant);
+    add_distant(advice, job, (struct revision_run){series.last + 1, whole.last}, &distant);
+    add_distant(advice, job, (struct revision_run){whole.first, series.first - 1}, &distant);
     if (distant.is_incomplete)
         buf_append_format(&distant.lines, "    this list is incomplete; -n shows every change\n");
     if (distant.lines.size) {
