@@ -16,7 +16,7 @@ def copied(w: World, n: int) -> None:
     make_small(w)
     make_tree("local", n)
     empty = w.revision()
-    w.sh("setsid -w cp -a local m/t")  # undo's advice reads the whole job of its session
+    w.sh("cp -a local m/t")
     full, change = w.revision(), f"echo changed >>m/t/{name_of(0)}"
     w.row("log of one file", FLAT, "$P log m/small/old", 3)
     w.row("log -n 10", FLAT, "$P log -n 10 m", 3)

@@ -111,6 +111,8 @@ void change_log_filter(struct change_log *log, struct log_filter filter)
 
 void change_log_free(struct change_log *log)
 {
+    if (!log)
+        return;
     for (size_t i = 0; i < TEMPORARIES_MAX; i++)
         buf_release(&log->temporaries[i].key);
     change_list_release(&log->changes);
@@ -628,6 +630,22 @@ static enum err_code read_entry(struct change_log *log, struct err *err)
     entry->changes = log->changes.items;
     entry->change_count = entry->revision > log->until ? 0 : log->changes.count;
     return ERR_OK;
+}
+
+/* Every rename writes the record of a folder, or the key of a file. */
+enum err_code change_log_find_unrenamed(struct change_log *log, kv_rev *ret, struct err *err)
+{
+    const struct log_step *step = &log->step;
+    struct kv_item own = {.mod_revision = 1};
+    enum err_code code = ERR_OK;
+    if (step->scope.key.size)
+        code = read_key(log, KV_DIR_PREFIX, step->scope.key, step->revision, &own, err);
+    if (!code && !own.mod_revision)
+        code = read_key(log, "", step->scope.key, step->revision, &own, err);
+    *ret = own.mod_revision ? own.mod_revision : step->revision;
+    if (*ret <= log->floor)
+        *ret = log->floor + 1;
+    return code;
 }
 
 /* ---- folders that were renamed while the scope did not exist ---- */

@@ -77,6 +77,10 @@ enum err_code change_log_next(struct change_log *log, const struct log_entry **r
  * scope. It includes revisions without a visible change. Use only one of the two with a log. */
 enum err_code change_log_next_step(struct change_log *log, const struct log_step **ret,
                                    struct err *err) MUST_USE;
+/* Finds how far back a new log of the last step's scope may begin without missing a rename of it,
+ * or passing the floor. Without certainty, *ret is the revision of that step. */
+enum err_code change_log_find_unrenamed(struct change_log *log, kv_rev *ret,
+                                        struct err *err) MUST_USE;
 /* After the end: returns the oldest readable revision and its time (0: unknown) if compaction has
  * deleted revisions above since, and otherwise 0. */
 kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time);

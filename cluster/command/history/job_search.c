@@ -6,6 +6,7 @@
 #include "proto/job.h"
 
 #define SERIES_PAUSE_NS (5 * (kv_time)NS_PER_S)
+#define STRIDE_MIN 256 /* revisions; fewer are cheaper to read */
 
 struct search {
     const struct undo *undo;
@@ -17,6 +18,7 @@ struct search {
     /* The steps of the command of later that were read in a row: the newest, and their number. */
     kv_rev run_last;
     size_t run_size;
+    size_t stride_at; /* the run_size from which a stride is worth trying */
 };
 
 struct source {
@@ -48,6 +50,7 @@ static void note_large(struct search *search, const struct log_step *step, bool 
     if (!is_one_command) {
         search->run_last = step->revision;
         search->run_size = 0;
+        search->stride_at = JOB_LARGE_REVISIONS;
     }
     if (++search->run_size == JOB_LARGE_REVISIONS && found->large_count < JOB_LARGE_MAX)
         found->large[found->large_count++] =
@@ -92,26 +95,87 @@ static struct source *newest_source(struct source *sources, size_t count)
     return newest;
 }
 
+/* Makes source begin at until, where scope has this name. scope may borrow from source. */
+static enum err_code begin_at(const struct undo *undo, struct history_scope scope, kv_rev until,
+                              struct source *source, struct err *err)
+{
+    struct change_log *log = change_log_new(undo->client, scope, 0, until);
+    change_log_free(source->log);
+    source->log = log;
+    change_log_skim(log);
+    return change_log_next_step(log, &source->step, err);
+}
+
+/* Finds a distant step of the command of search->later, not before bound, that is so close in time
+ * that no pause can lie between the two. Without one, *ret is 0. */
+static enum err_code find_stride(const struct search *search, struct history_scope scope,
+                                 kv_rev bound, kv_rev *ret, struct err *err)
+{
+    const struct command_step *later = &search->later;
+    struct source probe = {0};
+    enum err_code code = ERR_OK;
+    *ret = 0;
+    for (kv_rev stride = COMMAND_GAP_MAX; !code && !*ret && stride >= STRIDE_MIN; stride /= 2) {
+        if (later->revision - stride < bound)
+            continue;
+        code = begin_at(search->undo, scope, later->revision - stride, &probe, err);
+        const struct log_step *step = code ? NULL : probe.step;
+        if (step && step->revision >= bound && later->time - step->time <= SERIES_PAUSE_NS &&
+            command_includes(later,
+                             &(struct command_step){step->revision, step->time, &step->note}))
+            *ret = step->revision;
+    }
+    change_log_free(probe.log);
+    return code;
+}
+
+/* Moves all sources to the end of a stride in scope, if there is one. */
+static enum err_code take_stride(struct search *search, struct history_scope scope,
+                                 struct source *sources, struct err *err)
+{
+    size_t count = search->undo->scope_count;
+    kv_rev bound = 1, end = 0;
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; !code && i < count; i++) {
+        kv_rev unrenamed = 0;
+        if (sources[i].step)
+            code = change_log_find_unrenamed(sources[i].log, &unrenamed, err);
+        bound = unrenamed > bound ? unrenamed : bound;
+    }
+    if (!code)
+        code = find_stride(search, scope, bound, &end, err);
+    if (!end)
+        search->stride_at = search->run_size + JOB_LARGE_REVISIONS;
+    for (size_t i = 0; !code && end && i < count; i++)
+        if (sources[i].step && sources[i].step->revision > end)
+            code = begin_at(search->undo, sources[i].step->scope, end, &sources[i], err);
+    return code;
+}
+
 static enum err_code search_from(const struct undo *undo, kv_rev until, struct found_job *ret,
                                  struct err *err)
 {
     struct job_extent command = {.revisions = {undo->first, undo->last}};
-    struct search search = {
-        .undo = undo, .found = {.whole = command, .series = command}, .later_note = undo->note};
+    struct search search = {.undo = undo,
+                            .found = {.whole = command, .series = command},
+                            .later_note = undo->note,
+                            .stride_at = JOB_LARGE_REVISIONS};
     struct arena arena = {0};
     struct source *sources = ARENA_NEW_ARRAY(&arena, struct source, undo->scope_count), *source;
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < undo->scope_count; i++) {
-        sources[i].log = change_log_new(undo->client, undo->scopes[i], 0, until);
-        change_log_skim(sources[i].log);
+        sources[i] = (struct source){0};
         if (!code)
-            code = change_log_next_step(sources[i].log, &sources[i].step, err);
+            code = begin_at(undo, undo->scopes[i], until, &sources[i], err);
     }
     while (!code && (source = newest_source(sources, undo->scope_count))) {
         bool is_repeated = source->step->revision == search.later.revision; /* by another scope */
         if (!is_repeated && !take_step(&search, source->step))
             break;
         code = change_log_next_step(source->log, &source->step, err);
+        if (!code && source->step && search.later.revision < undo->first &&
+            search.run_size >= search.stride_at)
+            code = take_stride(&search, source->step->scope, sources, err);
     }
     for (size_t i = 0; i < undo->scope_count; i++)
         change_log_free(sources[i].log);

@@ -2,6 +2,9 @@
  *
  * An undo, restore or publish in the same session ends the search, because it may have reverted
  * what is before it. A pause within one command does not.
+ *
+ * The search crosses a large earlier command in strides, so that a small undo after it stays cheap.
+ * It does not see what else the session did during a stride, which is then part of the job.
  */
 #ifndef CLUSTER_COMMAND_HISTORY_JOB_SEARCH_H
 #define CLUSTER_COMMAND_HISTORY_JOB_SEARCH_H
@@ -16,7 +19,8 @@ struct job_extent {
 #define JOB_LARGE_REVISIONS 1000
 #define JOB_LARGE_MAX 5
 
-/* A command with at least JOB_LARGE_REVISIONS, and no other step of the session in between. */
+/* A command with at least JOB_LARGE_REVISIONS, and as far as the search has read, no
+ * other step of the session in between. */
 struct large_command {
     struct revision_run revisions;
     struct author author;

@@ -193,7 +193,7 @@ static void print_extent(const struct undo_advice *advice, const char *name,
 struct distant_commands {
     struct buf lines;
     size_t named_count, read_count;
-    bool is_incomplete;
+    bool is_incomplete, has_large;
 };
 
 /* The line is escaped also for a pipe, where a part of a file's name could pass for an offer. */
@@ -256,6 +256,7 @@ static void add_distant(const struct undo_advice *advice, const struct found_job
         revisions.last = large.first - 1;
         if (!take_line(distant))
             break;
+        distant->has_large = true;
         buf_append_format(&distant->lines, "    revisions %" PRId64 " to %" PRId64 " (",
                           large.first, large.last);
         terminal_escape(describe_program(&job->large[i].author), TERMINAL_NAME, &distant->lines);
@@ -270,7 +271,7 @@ static void print_distant(const struct undo_advice *advice, const struct found_j
     struct distant_commands distant = {0};
     add_distant(advice, job, (struct revision_run){series.last + 1, whole.last}, &distant);
     add_distant(advice, job, (struct revision_run){whole.first, series.first - 1}, &distant);
-    if (distant.is_incomplete)
+    if (distant.is_incomplete || distant.has_large)
         buf_append_format(&distant.lines, "    this list is incomplete; -n shows every change\n");
     if (distant.lines.size) {
         fputs("  that also reverts these commands, which a pause separates from this one:\n",
