@@ -103,6 +103,7 @@ static enum err_code begin_at(const struct undo *undo, struct history_scope scop
     change_log_free(source->log);
     source->log = log;
     change_log_skim(log);
+    change_log_name_is_of(log, until);
     return change_log_next_step(log, &source->step, err);
 }
 
@@ -164,9 +165,10 @@ static enum err_code search_from(const struct undo *undo, kv_rev until, struct f
     struct source *sources = ARENA_NEW_ARRAY(&arena, struct source, undo->scope_count), *source;
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < undo->scope_count; i++) {
-        sources[i] = (struct source){0};
+        sources[i].log = change_log_new(undo->client, undo->scopes[i], 0, until);
+        change_log_skim(sources[i].log);
         if (!code)
-            code = begin_at(undo, undo->scopes[i], until, &sources[i], err);
+            code = change_log_next_step(sources[i].log, &sources[i].step, err);
     }
     while (!code && (source = newest_source(sources, undo->scope_count))) {
         bool is_repeated = source->step->revision == search.later.revision; /* by another scope */

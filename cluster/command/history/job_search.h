@@ -4,7 +4,8 @@
  * what is before it. A pause within one command does not.
  *
  * The search crosses a large earlier command in strides, so that a small undo after it stays cheap.
- * It does not see what else the session did during a stride, which is then part of the job.
+ * It does not see what else the session did during a stride, which is then part of the job. A
+ * folder without a record may have been renamed at any time, and so gets no strides.
  */
 #ifndef CLUSTER_COMMAND_HISTORY_JOB_SEARCH_H
 #define CLUSTER_COMMAND_HISTORY_JOB_SEARCH_H
