@@ -196,6 +196,7 @@ struct host {
     uint64_t cluster_id;
     kv_rev revision;                    /* of the last change */
     uint64_t changed_ms, checkpoint_ms; /* first unsaved change, last checkpoint; 0: none */
+    uint64_t test;                      /* that the leader of a rollout has requested; 0: none */
     bool is_broken;
     struct host_report report;
 };
@@ -208,6 +209,8 @@ static void host_report(struct host *host)
     struct host_report *report = &host->report;
     if (!host->changed_ms)
         report->through = host->position.point.revision;
+    if (host->test && !host->changed_ms && !report->hook.is_running)
+        report->tested = host->test;
     if (host->link && report->revision && !holds_reports)
         member_link_report(host->link, report);
 }
@@ -280,6 +283,7 @@ static void on_feed(void *context, struct bytes message)
                       bytes_equal(item.value, BYTES_LITERAL("warn equal")) ? NAME : host->name);
         } else if (item.kind == FEED_PROGRESS) {
             host->position.point = item.point;
+            host->test = item.test;
             host_report(host);
         } else if (item.kind == FEED_END) {
             host->position = (struct feed_position){host->cluster_id, .point = host->next};
@@ -374,7 +378,8 @@ static void host_init(struct host *host, size_t number)
 {
     (void)snprintf(host->name, sizeof host->name, "feed%zu", number);
     key_draw(host->key.bytes, sizeof host->key.bytes);
-    host->report = (struct host_report){.hook.outcome = HOOK_SUCCEEDED, .version = "bench"};
+    host->report = (struct host_report){
+        .hook.outcome = HOOK_SUCCEEDED, .version = "bench", .takes_tests = true};
     host_queue(host);
 }
 
