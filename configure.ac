@@ -55,6 +55,18 @@ AC_CHECK_HEADER([leveldb/c.h], [],
 # LevelDB's C header has no version number, but this function is new in 1.21.
 AC_CHECK_DECL([leveldb_options_set_max_file_size], [],
               [AC_MSG_ERROR([LevelDB is too old: install version 1.21 or later])], [[#include <leveldb/c.h>]])
+# We rely on what LevelDB does not promise: the formats of its tables, log and MANIFEST, the order in which it syncs and deletes
+# files, its calls of mmap and fdatasync, and the texts of its errors and properties (mvcc/backend).
+# The version is read from the C++ header beside c.h, because a cross build cannot run leveldb_minor_version.
+AC_MSG_CHECKING([the version of LevelDB])
+leveldb_tested=1.23
+leveldb_folder=`echo '@%:@include <leveldb/c.h>' | $CC $CFLAGS $CPPFLAGS -E - | $SED -n 's|^[[^"]]*"\(.*/leveldb\)/c\.h".*|\1|p' | $SED 1q`
+leveldb_version=`$SED -n 's/.* kM[[ai]][[jn]]orVersion = \([[0-9]]*\);.*/\1/p' "$leveldb_folder/db.h" 2>/dev/null | paste -sd . -`
+AC_MSG_RESULT([${leveldb_version:=unknown}])
+AS_IF([test "$leveldb_version" != $leveldb_tested],
+      [AC_MSG_WARN([the version of LevelDB is $leveldb_version, but only $leveldb_tested is tested. concordfs relies on \
+LevelDB's file formats and on the order of its writes, so another version may lose data in a crash. Install $leveldb_tested, or \
+run contrib/check before you use this build])])
 AC_SUBST([LEVELDB_LIBS], [-lleveldb])
 
 # Switches. Sanitizers and coverage change how everything is compiled; fuzzing needs clang.

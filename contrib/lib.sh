@@ -263,6 +263,7 @@ prepare() { # FOLDER FLAG..
             tail -n 20 configure.out >&2
             die "configure failed; all it said is in $folder/configure.out"
         }
+        grep '^configure: WARNING' configure.out >&2 || true
     fi
 }
 

@@ -60,6 +60,20 @@ printf '#!/bin/sh\necho "$FIELD"\n' >"$work/bin/apt-cache"
 chmod +x "$work/bin/apt-cache"
 is "missing packages" "$(packages_with Filename:),$(packages_with '')" libllhttp-dev,
 
+say "a LevelDB that is not tested gets a warning"
+mkdir -p "$work/source" "$work/other/leveldb"
+(cd "$SRCDIR" && cp --parents configure ar-lib compile install-sh missing proto/base/err.h contrib/lib.sh "$work/source")
+echo '#include_next <leveldb/c.h>' >"$work/other/leveldb/c.h"
+prepare_with() { # MAJOR MINOR
+    printf 'static const int k%sVersion = %s;\n' Major "$1" Minor "$2" >"$work/other/leveldb/db.h"
+    ends 0 sh -c '. "$0"; GENERATED=$top; prepare "$top/build" --config-cache --no-create CPPFLAGS="-I$1"' \
+        "$work/source/contrib/lib.sh" "$work/other"
+}
+prepare_with 1 23
+is "the warnings of 1.23" "$(cat "$work/err")" ""
+prepare_with 1 24
+holds "the warning of 1.24" "$(cat "$work/err")" "LevelDB is 1.24, but only 1.23 is tested"
+
 say "another apt is waited for, but no other failure is repeated"
 # Each line of apt-errors fails one call; an empty line lets it succeed.
 cat >"$work/bin/apt-get" <<'END'
