@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # Downloads Debian's packages with an apt of its own, which neither reads nor changes the packages of this host.
 # Source contrib/lib.sh first, and set $state, an absolute folder for the lists and packages, and $architecture.
+# The optional file $state/preferences has pins, as in apt_preferences(5).
 #
 #   host_release            prints the name of this host's Debian release
 #   list_suites             prints a line "MIRROR SUITE" for that release and for its updates, as this host's apt uses them
@@ -13,7 +14,7 @@
 
 private_apt() {
     apt-get -qq -o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=/dev/null \
-        -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts=/dev/null \
+        -o Dir::Etc::Preferences="$state/preferences" -o Dir::Etc::PreferencesParts=/dev/null \
         -o Dir::State="$state" -o Dir::State::status="$state/status" -o Dir::Cache="$state" \
         -o APT::Architecture="$architecture" -o APT::Architectures="$architecture" -o APT::Sandbox::User="$(id -un)" \
         -o APT::Install-Recommends=false -o Acquire::Languages=none -o Acquire::Retries=3 "$@"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The release has the promised files, and for each processor they all contain the same program.
+# The release has the promised files, and for each processor they all contain the same program, without http-parser.
 # shellcheck source=tests/release/lib.sh
 . "$(dirname "$0")/lib.sh"
 install_packages jq busybox
@@ -11,9 +11,10 @@ $name-linux.oci.tar $name.tar.xz \
 concordfs-static-$VERSION-1.aarch64.rpm concordfs-static-$VERSION-1.x86_64.rpm \
 concordfs-static_${VERSION}_amd64.deb concordfs-static_${VERSION}_arm64.deb"
 is "the good checksums" "$(cd "$release" && sha256sum --check SHA256SUMS | grep -c ': OK$')" 12
-for library in glibc 'gcc-[0-9]*' fuse3 openssl leveldb snappy libuv1 nghttp2 jansson protobuf-c libxcrypt zlib busybox; do
+for library in glibc 'gcc-[0-9]*' fuse3 openssl leveldb snappy libuv1 nghttp2 jansson protobuf-c libxcrypt zlib node-undici busybox; do
     is "the versions of $library" "$(sed '/^Built with/q' "$release/$name-libraries.txt" | grep -c "^    $library [0-9]")" 2
 done
+is "http-parser in the list" "$(grep http-parser "$release/$name-libraries.txt")" ""
 
 mkdir image && tar -C image -xf "$release/$name-linux.oci.tar"
 blob() { echo "image/blobs/sha256/$(jq -r "$2.digest" "$1" | cut -d : -f 2)"; } # FILE DESCRIPTOR
@@ -34,6 +35,7 @@ check_processor() { # ARCHITECTURE MACHINE ELF_NAME
     is "shared libraries" "$(readelf -d "$original" | grep NEEDED)" ""
     xz -dc "$release/$name-linux-$2.debug.xz" >"$1/symbols"
     holds "the debug symbols" "$(readelf -n "$1/symbols" 2>/dev/null)" "Build ID: $(readelf -n "$original" | sed -n 's/.*Build ID: //p')"
+    is "the HTTP parser" "$(nm "$1/symbols" | grep -owE '(llhttp|http_parser)_execute')" llhttp_execute
     is "this host's paths in them" "$(grep -acF "$BUILDDIR" "$1/symbols")" 0
     for copy in deb/usr rpm/usr image; do silent "the program in $copy" cmp "$original" "$1/$copy/bin/concordfs"; done
     is "the image's processor" "$(jq -r .architecture "$(blob "$manifest" .config)")" "$1"
@@ -43,6 +45,7 @@ check_processor() { # ARCHITECTURE MACHINE ELF_NAME
         documents=$1/$copy/share/doc/concordfs texts="Apache-2.0 GPL-3 LGPL-2.1"
         [ $copy != image/usr ] || texts="Apache-2.0 GPL-2 GPL-3 LGPL-2.1"
         is "the copyright in $copy" "$(head -n 1 "$documents/copyright")" "Copyright The concordfs authors"
+        is "http-parser in the licences of $copy" "$(grep -rl http-parser "$documents/licences")" ""
         is "the licences in $copy" "$(cd "$documents/licences/common-licenses" && echo *)" "$texts"
     done
     is "the libraries of the image" "$(sed -nE 's/^    ([^ ]*)=([^ ]*) .*/\1 \2/p' "$1/image/usr/share/doc/concordfs/licences/README")" \
