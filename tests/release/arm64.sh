@@ -23,6 +23,8 @@ export PATH=/usr/local/bin:/bin WAIT_S=600
     tar -xzf concordfs-*-linux-aarch64.tar.gz
     concordfs-*/install
     tests/release/three-uses concordfs
+    concordfs serve --data /http --listen-metrics 127.0.0.1:2381
+    wget -O - http://127.0.0.1:2381/metrics | grep '^etcd_server_has_leader'
     echo "passed on $(uname -m)"
 )
 reboot -f
