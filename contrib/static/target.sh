@@ -8,7 +8,7 @@
 #   $triplet       the name of its library folders, such as aarch64-linux-gnu
 #   $tool_prefix   precedes the names of gcc and strip
 if [ -d sysroot ]; then
-    sysroot=$(pwd -P)/sysroot architecture=$(cat sysroot/var/lib/dpkg/arch)
+    sysroot=$(realpath sysroot) architecture=$(cat sysroot/var/lib/dpkg/arch)
     triplet=$(CC=true dpkg-architecture --host-arch "$architecture" --query DEB_HOST_MULTIARCH 2>/dev/null)
     machine=${triplet%%-*} tool_prefix=$triplet-
 else
