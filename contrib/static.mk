@@ -24,6 +24,6 @@ image-check: image
 release:
 	@$(srcdir)/contrib/release/build .
 # Not part of "make check": it needs root, and downloads Debian's packages once.
-release-check: release
+release-check: all release
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' VERSION=$(VERSION) \
 	  $(srcdir)/tests/run-parts release release-check release/SHA256SUMS $(PARTS)

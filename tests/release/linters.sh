@@ -5,7 +5,8 @@
 . "$(dirname "$0")/lib.sh"
 install_packages lintian rpmlint
 isolate
-(cd "$BUILDDIR/release-build/amd64" && DEBFULLNAME='A Tester' DEBEMAIL=test@example.org ../source/contrib/debian/build "$VERSION" "$work") ||
+# The package concordfs needs a program with this host's libraries, which are not all those of the release.
+(cd "$BUILDDIR" && DEBFULLNAME='A Tester' DEBEMAIL=test@example.org "$SRCDIR/contrib/debian/build" "$VERSION" "$work") ||
     die "no package concordfs"
 ends 0 lintian --allow-root --fail-on error "$release"/*.deb "$work"/*.deb
 cat "$work/out"

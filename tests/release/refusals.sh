@@ -42,7 +42,8 @@ for architecture in amd64 arm64; do
 
     mkdir -p old/leveldb
     sed 's/leveldb_options_set_max_file_size/absent_before_1_21/' sysroot/usr/include/leveldb/c.h >old/leveldb/c.h
-    settings=(CC="$(setting CC)" CPPFLAGS="-Iold $(setting CPPFLAGS)" LDFLAGS="$(setting LDFLAGS)" --host="$(setting host_alias)")
+    settings=(CC="$(setting CC)" CPPFLAGS="-Iold $(setting CPPFLAGS)" LDFLAGS="$(setting LDFLAGS)" --host="$(setting host_alias)"
+        PKG_CONFIG_LIBDIR="$(setting PKG_CONFIG_LIBDIR)")
     fails_with 'install version 1.21' ../source/configure --no-create cross_compiling=yes PKG_CONFIG=pkg-config "${settings[@]}"
     cd ..
 done
