@@ -1,7 +1,7 @@
 /* What others ask of a member: see node.h. */
 #include "cluster/member/node_internal.h"
 #include "proto/level.h"
-#include "cluster/member/level_pin.h"
+#include "cluster/member/part/level_pin.h"
 #include "cluster/membership/mark.h"
 
 /* ---- looking in ---- */

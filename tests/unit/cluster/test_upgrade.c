@@ -1,7 +1,7 @@
 /* One member whose program is replaced by a newer one, and the times of files while its clock is
  * corrected. What several members of different versions do is in test_forming.c,
  * tests/script/upgrade and the simulator. */
-#include "cluster/member/level_pin.h"
+#include "cluster/member/part/level_pin.h"
 #include "proto/level.h"
 #include "tests/unit/cluster/node_fixture.h"
 

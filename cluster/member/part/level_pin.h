@@ -11,7 +11,7 @@
 #ifndef CLUSTER_LEVEL_PIN_H
 #define CLUSTER_LEVEL_PIN_H
 
-#include "mvcc/store/store.h"
+#include "cluster/member/part/common.h"
 
 #define LEVEL_PIN_KEY KV_PIN_PREFIX "level"
 #define LEVEL_PIN_HELD                                                                             \
@@ -21,6 +21,15 @@
 /* Returns the highest level from current to wanted that the setting in store allows. If the setting
  * cannot be read or is not a number, that is current, because a rise cannot be undone. */
 unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted);
+
+/* Returns LEVEL_SERVED, except for the members of tests that write the logs of old releases. */
+unsigned level_served_by(const struct common *common);
+
+/* cluster/member/upgrade.h says what a member does in each state. */
+enum level_state { LEVEL_STATE_SERVING, LEVEL_STATE_RISING, LEVEL_STATE_HELD };
+
+/* Returns the state as far as this member has applied the log. */
+enum level_state level_state_of(const struct common *common);
 
 /* Checks that request may be proposed while the level is held: it deletes the setting, changes no
  * key, or logs a client in. READ_ONLY, in request->err: it may not. */

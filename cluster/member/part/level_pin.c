@@ -1,4 +1,4 @@
-#include "cluster/member/level_pin.h"
+#include "cluster/member/part/level_pin.h"
 
 #include <assert.h>
 
@@ -23,6 +23,21 @@ unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted)
     if (!is_known || limit < current)
         return current;
     return limit < wanted ? (unsigned)limit : wanted;
+}
+
+unsigned level_served_by(const struct common *common)
+{
+    return common->level < LEVEL_SERVED ? common->level : LEVEL_SERVED;
+}
+
+enum level_state level_state_of(const struct common *common)
+{
+    unsigned level = common->membership.level, served = level_served_by(common);
+    if (level >= served)
+        return LEVEL_STATE_SERVING;
+    bool is_held =
+        !common_store_is_held(common) && level_pin_limit(common->store, level, served) < served;
+    return is_held ? LEVEL_STATE_HELD : LEVEL_STATE_RISING;
 }
 
 static bool deletes_setting(const struct kv_txn *txn)
