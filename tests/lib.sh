@@ -217,7 +217,7 @@ lib_distinct() {
     lib_seen=
     while IFS= read -r lib_log; do
         [ -s "$lib_log" ] || continue
-        lib_sum="|$(cksum <"$lib_log")|"
+        lib_sum="|$(md5sum <"$lib_log")|"
         case $lib_seen in *"$lib_sum"*) continue ;; esac
         lib_seen=$lib_seen$lib_sum
         printf '%s\n' "$lib_log"
