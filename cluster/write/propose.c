@@ -369,7 +369,8 @@ static enum err_code fill_batch(struct proposer *proposer, struct raft *raft, in
            proposer->next_number - proposer->lowest_open < SESSION_OPEN_MAX) {
         struct kv_request *request = request_of(list_pop_front(&proposer->waiting));
         proposer->waiting_count--;
-        if (proposer->admit && proposer->admit(request) != ERR_OK) {
+        if (proposer->refusal && !proposer->admits(request)) {
+            (void)err_set(&request->err, ERR_READ_ONLY, "%s", proposer->refusal);
             proposer_done(proposer, request, request->err.code);
             continue;
         }

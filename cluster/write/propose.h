@@ -62,8 +62,9 @@ struct proposer {
     int64_t opening_since_ns;
     kv_time last_stamp;
     unsigned level;                     /* whose rules new entries may use (proto/level.h) */
-    bool awaits_level;                  /* a new cluster is about to get its first one (cluster/member/upgrade.h) */
-    enum err_code (*admit)(struct kv_request *request);     /* may refuse one whose turn has come; NULL: all pass */
+    bool awaits_level;   /* it is about to rise to LEVEL_SERVED (cluster/member/upgrade.h) */
+    const char *refusal; /* if set, a request whose turn has come gets READ_ONLY with this text, */
+    bool (*admits)(const struct kv_request *request); /* unless this returns true */
     const char *host;                   /* the member's name, for notes (proto/author.h); NULL: none are written */
     struct list answered;               /* kv_requests whose done is to be called, in order */
     const struct pending *pending;      /* what need not be repeated; NULL: everything is */

@@ -6,7 +6,7 @@
 #include "proto/base/units.h"
 #include "proto/level.h"
 
-static_assert(LEVEL_SERVED == 8, "LEVEL_PIN_HELD names it");
+static_assert(LEVEL_SERVED == 8, "level_held_text names it");
 
 unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted)
 {
@@ -36,8 +36,18 @@ enum level_state level_state_of(const struct common *common)
     if (level >= served)
         return LEVEL_STATE_SERVING;
     bool is_held =
-        !common_store_is_held(common) && level_pin_limit(common->store, level, served) < served;
+        common->is_rise_overdue ||
+        (!common_store_is_held(common) && level_pin_limit(common->store, level, served) < served);
     return is_held ? LEVEL_STATE_HELD : LEVEL_STATE_RISING;
+}
+
+const char *level_held_text(const struct common *common)
+{
+    return common->is_rise_overdue
+               ? "the feature level is still below 8, so nothing can be saved here: upgrade the "
+                 "leader too, or remove the members that are gone"
+               : "the feature level is held below 8, so nothing can be saved: run \"concordfs "
+                 "del " LEVEL_PIN_KEY "\", or go back to the earlier release";
 }
 
 static bool deletes_setting(const struct kv_txn *txn)
@@ -47,10 +57,8 @@ static bool deletes_setting(const struct kv_txn *txn)
            bytes_equal(txn->success->del.key, BYTES_LITERAL(LEVEL_PIN_KEY));
 }
 
-enum err_code level_pin_admit(struct kv_request *request)
+bool level_pin_admits(const struct kv_request *request)
 {
-    bool passes = request->kind == KV_TXN
-                      ? !kv_txn_writes(&request->txn) || deletes_setting(&request->txn)
-                      : request->kind == KV_AUTH && request->auth.action == AUTH_TOKEN;
-    return passes ? ERR_OK : err_set(&request->err, ERR_READ_ONLY, LEVEL_PIN_HELD);
+    return request->kind == KV_TXN ? !kv_txn_writes(&request->txn) || deletes_setting(&request->txn)
+                                   : request->kind == KV_AUTH && request->auth.action == AUTH_TOKEN;
 }

@@ -14,9 +14,6 @@
 #include "cluster/member/part/common.h"
 
 #define LEVEL_PIN_KEY KV_PIN_PREFIX "level"
-#define LEVEL_PIN_HELD                                                                             \
-    "the feature level is held below 8, so nothing can be saved: run \"concordfs "                 \
-    "del " LEVEL_PIN_KEY "\", or go back to the earlier release"
 
 /* Returns the highest level from current to wanted that the setting in store allows. If the setting
  * cannot be read or is not a number, that is current, because a rise cannot be undone. */
@@ -30,9 +27,11 @@ enum level_state { LEVEL_STATE_SERVING, LEVEL_STATE_RISING, LEVEL_STATE_HELD };
 
 /* Returns the state as far as this member has applied the log. */
 enum level_state level_state_of(const struct common *common);
+/* Returns why a member in LEVEL_STATE_HELD saves nothing, and the remedy. */
+const char *level_held_text(const struct common *common);
 
-/* Checks that request may be proposed while the level is held: it deletes the setting, changes no
- * key, or logs a client in. READ_ONLY, in request->err: it may not. */
-enum err_code level_pin_admit(struct kv_request *request) MUST_USE;
+/* Returns true if request may be proposed in that state: it deletes the setting, changes no key, or
+ * logs a client in. */
+bool level_pin_admits(const struct kv_request *request);
 
 #endif
