@@ -30,24 +30,43 @@ unsigned level_served_by(const struct common *common)
     return common->level < LEVEL_SERVED ? common->level : LEVEL_SERVED;
 }
 
-enum level_state level_state_of(const struct common *common)
+bool level_store_is_current(const struct common *common)
+{
+    return !common_store_is_held(common) &&
+           store_applied_term(common->store) == raft_current_term(common->raft);
+}
+
+static bool is_pinned(const struct common *common)
 {
     unsigned level = common->membership.level, served = level_served_by(common);
-    if (level >= served)
+    return !common_store_is_held(common) && level_pin_limit(common->store, level, served) < served;
+}
+
+/* In a new cluster, all members have just met, so such a leader raises the level too. */
+static bool has_older_leader(const struct common *common)
+{
+    struct peer_status leader;
+    return raft_role(common->raft) == RAFT_FOLLOWER && raft_leader(common->raft) != RAFT_NOBODY &&
+           common_hears(common, raft_leader(common->raft), &leader) &&
+           leader.level <= LEVEL_SERVED && level_store_is_current(common) &&
+           store_revision(common->store) > 1;
+}
+
+enum level_state level_state_of(const struct common *common)
+{
+    if (common->membership.level >= level_served_by(common))
         return LEVEL_STATE_SERVING;
-    bool is_held =
-        common->is_rise_overdue ||
-        (!common_store_is_held(common) && level_pin_limit(common->store, level, served) < served);
-    return is_held ? LEVEL_STATE_HELD : LEVEL_STATE_RISING;
+    return is_pinned(common) || has_older_leader(common) ? LEVEL_STATE_HELD : LEVEL_STATE_RISING;
 }
 
 const char *level_held_text(const struct common *common)
 {
-    return common->is_rise_overdue
-               ? "the feature level is still below 8, so nothing can be saved here: upgrade the "
-                 "leader too, or remove the members that are gone"
-               : "the feature level is held below 8, so nothing can be saved: run \"concordfs "
-                 "del " LEVEL_PIN_KEY "\", or go back to the earlier release";
+    return is_pinned(common) ? "the feature level is held below 8, so nothing can be saved: run "
+                               "\"concordfs del " LEVEL_PIN_KEY
+                               "\", or go back to the earlier release"
+                             : "the feature level is still below 8, so nothing can be saved here: "
+                               "make this member the leader with \"concordfs member transfer\", or "
+                               "remove the members that are gone";
 }
 
 static bool deletes_setting(const struct kv_txn *txn)

@@ -22,6 +22,10 @@ unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted)
 /* Returns LEVEL_SERVED, except for the members of tests that write the logs of old releases. */
 unsigned level_served_by(const struct common *common);
 
+/* Returns true if the store has the current setting and level: it has applied an entry of this
+ * term. */
+bool level_store_is_current(const struct common *common);
+
 /* cluster/member/upgrade.h says what a member does in each state. */
 enum level_state { LEVEL_STATE_SERVING, LEVEL_STATE_RISING, LEVEL_STATE_HELD };
 
