@@ -42,21 +42,32 @@ static bool is_pinned(const struct common *common)
     return !common_store_is_held(common) && level_pin_limit(common->store, level, served) < served;
 }
 
-/* In a new cluster, all members have just met, so such a leader raises the level too. */
+static bool misses_member(const struct common *common)
+{
+    for (size_t i = 0; i < common->membership.count; i++) {
+        const struct membership_member *member = &common->membership.members[i];
+        if (member->id != common->identity.member_id && member->generation != MEMBER_RESERVED &&
+            !common_hears(common, member->id, &(struct peer_status){0}))
+            return true;
+    }
+    return false;
+}
+
 static bool has_older_leader(const struct common *common)
 {
     struct peer_status leader;
     return raft_role(common->raft) == RAFT_FOLLOWER && raft_leader(common->raft) != RAFT_NOBODY &&
            common_hears(common, raft_leader(common->raft), &leader) &&
-           leader.level <= LEVEL_SERVED && level_store_is_current(common) &&
-           store_revision(common->store) > 1;
+           leader.level <= LEVEL_SERVED && level_store_is_current(common);
 }
 
 enum level_state level_state_of(const struct common *common)
 {
     if (common->membership.level >= level_served_by(common))
         return LEVEL_STATE_SERVING;
-    return is_pinned(common) || has_older_leader(common) ? LEVEL_STATE_HELD : LEVEL_STATE_RISING;
+    return is_pinned(common) || (has_older_leader(common) && misses_member(common))
+               ? LEVEL_STATE_HELD
+               : LEVEL_STATE_RISING;
 }
 
 const char *level_held_text(const struct common *common)
@@ -65,8 +76,8 @@ const char *level_held_text(const struct common *common)
                                "\"concordfs del " LEVEL_PIN_KEY
                                "\", or go back to the earlier release"
                              : "the feature level is still below 8, so nothing can be saved here: "
-                               "make this member the leader with \"concordfs member transfer\", or "
-                               "remove the members that are gone";
+                               "let an upgraded voter lead with \"concordfs member transfer "
+                               "NAME\", or remove the members that are gone";
 }
 
 static bool deletes_setting(const struct kv_txn *txn)
