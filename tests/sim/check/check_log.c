@@ -228,6 +228,18 @@ static void take_first(struct world *world)
              world->now_ns);
 }
 
+/* The core must keep the entries whose flush has not even begun, unless a snapshot replaces them. */
+static void check_unwritten(struct world *world, const struct sim_host *host)
+{
+    const struct logwriter *writer = &host->node->writer;
+    const struct raft_log *log = &host->node->common.raft->log;
+    const struct raft_message *last =
+        writer->gathering_count ? writer->gathering[writer->gathering_count - 1] : NULL;
+    if (last && last->entry_count && !log->has_snapshot && last->entries[0].index < log->offset)
+        world_fail(world, "host %" PRIu64 " counts entry %" PRIu64 " as written before its flush",
+                   host->number, last->entries[0].index);
+}
+
 void check_log(struct world *world, struct sim_host *host)
 {
     struct seen_host *seen = &checks_of(world)->hosts[host->number - 1];
@@ -235,6 +247,7 @@ void check_log(struct world *world, struct sim_host *host)
     raft_index last = host->node->applier.queued;
     take_first(world);
     note_configuration(world, host);
+    check_unwritten(world, host);
     if (seen->checked + 1 < raftlog_first(log)) {   /* a snapshot came */
         seen->checked = raftlog_first(log) - 1;
         host->counters.installs++;

@@ -300,6 +300,8 @@ static enum err_code door_flip(struct home *home, struct err *err)
     struct home_memory *self = self_of(home);
     if (!self->finished)
         return err_set(err, ERR_INVALID, "no store has arrived");
+    CHECK(backend_memory_durable(self->finished) ==
+          backend_memory_batches(self->finished)); /* H2 */
     backend_memory_free(self->current);
     self->current = self->finished;
     self->finished = NULL;

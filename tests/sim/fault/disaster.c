@@ -327,12 +327,13 @@ static uint64_t hash_keys(struct store *store)
 }
 
 /* All hosts die in the instant of an answer. The old ones come back; a survivor that has moved
- * reaches them a little late. */
+ * reaches them a little late, and if they have moved, only they can reach it. */
 static void recover(struct disaster *disaster)
 {
     struct world *world = disaster->world;
     struct sim_host *host = disaster->voters[0];
     bool moves = faults_below(world, 3) == 0;
+    bool others_move = !moves && faults_below(world, 2);
     put(disaster, host);
     if (world->has_failed)
         return;
@@ -353,8 +354,12 @@ static void recover(struct disaster *disaster)
         store_origin(store) != origin)
         world_fail(world, "host %" PRIu64 " is recovered with old revisions, or new file ids",
                    host->number);
-    for (size_t i = 1; i < disaster->count; i++)
-        cast_out(disaster, disaster->voters[i], !moves);
+    for (size_t i = 1; i < disaster->count; i++) {
+        struct sim_host *old = disaster->voters[i];
+        cast_out(disaster, old, !moves);
+        if (others_move)
+            snprintf(old->address, sizeof old->address, "h:%zu", 80 + i);
+    }
     start_voters(disaster, 1);
     put(disaster, host);
     faults_count(world, WORLD_recoveries);

@@ -51,6 +51,9 @@ struct sim_host *joiners_add(struct world *world)
         return NULL;
     sim_join_prepare(host, faults_below(world, 5) == 0);
     (void)world_start_host(world, host);
+    /* Faults at random times seldom meet the few calls with which it creates its folder. */
+    if (PARAM(world->params, die_in_io) && !world->is_healed && faults_below(world, 3) == 0)
+        sim_disk_stop(host->disk, sim_disk_calls(host->disk) + 1 + faults_below(world, 30));
     return host;
 }
 

@@ -72,6 +72,24 @@ static bool suits(enum mutant mutant, uint64_t seed)
     return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || sim_seed_is_of_space(seed);
 }
 
+/* Makes the situations frequent that only one seed in hundreds has. */
+static void focus(enum mutant mutant, int64_t *value)
+{
+    if (is_of_damage(mutant)) {
+        value[SIM_rot] = 1000;
+        value[SIM_verify] = 400;
+    } else if (mutant == MUTANT_FORMER_NOT_TOLD) {
+        value[SIM_disaster] = 1000;
+        value[SIM_members] = 3;
+        value[SIM_members_more] = 1;
+        value[SIM_operations] = 100;
+    } else if (mutant == MUTANT_IDENTITY_BEFORE_LOG) {
+        value[SIM_add] = value[SIM_joining] = 1000;
+    } else if (mutant == MUTANT_STALE_APPEND_ANSWER) {
+        value[SIM_hung_disk] = value[SIM_slow_flushes] = value[SIM_isolate] = 100;
+    }
+}
+
 /* With the bug, and with a stderr of its own: a CHECK says there what does not hold. */
 static void start(struct hunt *hunt, size_t place)
 {
@@ -79,10 +97,7 @@ static void start(struct hunt *hunt, size_t place)
     while (!suits(hunt->mutant, hunt->next_seed))
         hunt->next_seed++;
     sim_params_draw(&params, hunt->next_seed++);
-    if (is_of_damage(hunt->mutant)) {
-        params.value[SIM_rot] = 1000;
-        params.value[SIM_verify] = 400;
-    }
+    focus(hunt->mutant, params.value);
     int own = dup(STDERR_FILENO), says = memfd_create("stderr", MFD_CLOEXEC);
     CHECK(own >= 0 && says >= 0 && dup2(says, STDERR_FILENO) >= 0);
     mutant_select(hunt->mutant);
