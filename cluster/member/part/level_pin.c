@@ -42,15 +42,16 @@ static bool is_pinned(const struct common *common)
     return !common_store_is_held(common) && level_pin_limit(common->store, level, served) < served;
 }
 
-static bool misses_member(const struct common *common)
+/* Then every leader raises the level at once. */
+static bool is_being_founded(const struct common *common)
 {
     for (size_t i = 0; i < common->membership.count; i++) {
         const struct membership_member *member = &common->membership.members[i];
         if (member->id != common->identity.member_id && member->generation != MEMBER_RESERVED &&
             !common_hears(common, member->id, &(struct peer_status){0}))
-            return true;
+            return false;
     }
-    return false;
+    return store_revision(common->store) == 1;
 }
 
 static bool has_older_leader(const struct common *common)
@@ -65,7 +66,7 @@ enum level_state level_state_of(const struct common *common)
 {
     if (common->membership.level >= level_served_by(common))
         return LEVEL_STATE_SERVING;
-    return is_pinned(common) || (has_older_leader(common) && misses_member(common))
+    return is_pinned(common) || (has_older_leader(common) && !is_being_founded(common))
                ? LEVEL_STATE_HELD
                : LEVEL_STATE_RISING;
 }
