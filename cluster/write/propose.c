@@ -359,19 +359,34 @@ static void take_back(struct proposer *proposer, struct kv_request **requests, s
     }
 }
 
+static bool is_refused(const struct proposer *proposer, const struct kv_request *request)
+{
+    return proposer->refusal && !proposer->admits(request);
+}
+
+static void refuse(struct proposer *proposer, struct kv_request *request)
+{
+    proposer_done(proposer, request,
+                  err_set(&request->err, ERR_READ_ONLY, "%s", proposer->refusal));
+}
+
 static enum err_code fill_batch(struct proposer *proposer, struct raft *raft, int64_t now_ns,
                                 kv_time wall_ns, size_t *ret_count)
 {
     struct entry entries[PROPOSE_BATCH_MAX];
     struct kv_request *requests[PROPOSE_BATCH_MAX];
     size_t count = 0;
-    while (count < PROPOSE_BATCH_MAX && !list_is_empty(&proposer->waiting) &&
-           proposer->next_number - proposer->lowest_open < SESSION_OPEN_MAX) {
-        struct kv_request *request = request_of(list_pop_front(&proposer->waiting));
+    LIST_FOR_EACH_SAFE(link, &proposer->waiting) {
+        if (count == PROPOSE_BATCH_MAX ||
+            proposer->next_number - proposer->lowest_open >= SESSION_OPEN_MAX)
+            break;
+        struct kv_request *request = request_of(link);
+        if (is_refused(proposer, request) && !proposer->refuses_at_once)
+            continue;
+        list_remove(link);
         proposer->waiting_count--;
-        if (proposer->refusal && !proposer->admits(request)) {
-            (void)err_set(&request->err, ERR_READ_ONLY, "%s", proposer->refusal);
-            proposer_done(proposer, request, request->err.code);
+        if (is_refused(proposer, request)) {
+            refuse(proposer, request);
             continue;
         }
         request->number = proposer->next_number;
@@ -604,7 +619,10 @@ static void expire_list(struct proposer *proposer, struct list *list, size_t *co
             continue;
         list_remove(link);
         (*count)--;
-        proposer_done(proposer, request_of(link), code);
+        if (is_refused(proposer, request_of(link)))
+            refuse(proposer, request_of(link));
+        else
+            proposer_done(proposer, request_of(link), code);
     }
 }
 

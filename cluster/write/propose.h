@@ -63,8 +63,9 @@ struct proposer {
     kv_time last_stamp;
     unsigned level;                     /* whose rules new entries may use (proto/level.h) */
     bool awaits_level;   /* it is about to rise to LEVEL_SERVED (cluster/member/upgrade.h) */
-    const char *refusal; /* if set, a request whose turn has come gets READ_ONLY with this text, */
+    const char *refusal; /* if set, requests are not proposed, and get READ_ONLY with this text, */
     bool (*admits)(const struct kv_request *request); /* unless this returns true */
+    bool refuses_at_once;                             /* else at their deadline */
     const char *host;                   /* the member's name, for notes (proto/author.h); NULL: none are written */
     struct list answered;               /* kv_requests whose done is to be called, in order */
     const struct pending *pending;      /* what need not be repeated; NULL: everything is */

@@ -6,7 +6,7 @@
 #include "proto/base/units.h"
 #include "proto/level.h"
 
-static_assert(LEVEL_SERVED == 8, "level_held_text names it");
+static_assert(LEVEL_SERVED == 8, "level_problem names it");
 
 unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted)
 {
@@ -42,18 +42,6 @@ static bool is_pinned(const struct common *common)
     return !common_store_is_held(common) && level_pin_limit(common->store, level, served) < served;
 }
 
-/* Then every leader raises the level at once. */
-static bool is_being_founded(const struct common *common)
-{
-    for (size_t i = 0; i < common->membership.count; i++) {
-        const struct membership_member *member = &common->membership.members[i];
-        if (member->id != common->identity.member_id && member->generation != MEMBER_RESERVED &&
-            !common_hears(common, member->id, &(struct peer_status){0}))
-            return false;
-    }
-    return store_revision(common->store) == 1;
-}
-
 static bool has_older_leader(const struct common *common)
 {
     struct peer_status leader;
@@ -66,19 +54,21 @@ enum level_state level_state_of(const struct common *common)
 {
     if (common->membership.level >= level_served_by(common))
         return LEVEL_STATE_SERVING;
-    return is_pinned(common) || (has_older_leader(common) && !is_being_founded(common))
-               ? LEVEL_STATE_HELD
-               : LEVEL_STATE_RISING;
+    if (is_pinned(common))
+        return LEVEL_STATE_HELD;
+    return has_older_leader(common) ? LEVEL_STATE_UNSURE : LEVEL_STATE_RISING;
 }
 
-const char *level_held_text(const struct common *common)
+const char *level_problem(enum level_state state)
 {
-    return is_pinned(common) ? "the feature level is held below 8, so nothing can be saved: run "
-                               "\"concordfs del " LEVEL_PIN_KEY
-                               "\", or go back to the earlier release"
-                             : "the feature level is still below 8, so nothing can be saved here: "
-                               "let an upgraded voter lead with \"concordfs member transfer "
-                               "NAME\", or remove the members that are gone";
+    if (state == LEVEL_STATE_HELD)
+        return "the feature level is held below 8, so nothing can be saved: run "
+               "\"concordfs del " LEVEL_PIN_KEY "\", or go back to the earlier release";
+    if (state == LEVEL_STATE_UNSURE)
+        return "the feature level is still below 8, so nothing can be saved here: let an upgraded "
+               "voter lead with \"concordfs member transfer NAME\", or remove the members that are "
+               "gone";
+    return NULL;
 }
 
 static bool deletes_setting(const struct kv_txn *txn)
@@ -90,6 +80,9 @@ static bool deletes_setting(const struct kv_txn *txn)
 
 bool level_pin_admits(const struct kv_request *request)
 {
-    return request->kind == KV_TXN ? !kv_txn_writes(&request->txn) || deletes_setting(&request->txn)
-                                   : request->kind == KV_AUTH && request->auth.action == AUTH_TOKEN;
+    const struct kv_txn *txn = &request->txn;
+    if (request->kind != KV_TXN)
+        return request->kind == KV_AUTH && request->auth.action == AUTH_TOKEN;
+    bool is_empty = !txn->compare_count && !txn->success_count && !txn->failure_count;
+    return !is_empty && (!kv_txn_writes(txn) || deletes_setting(txn));
 }

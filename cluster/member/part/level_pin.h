@@ -27,15 +27,15 @@ unsigned level_served_by(const struct common *common);
 bool level_store_is_current(const struct common *common);
 
 /* cluster/member/upgrade.h says what a member does in each state. */
-enum level_state { LEVEL_STATE_SERVING, LEVEL_STATE_RISING, LEVEL_STATE_HELD };
+enum level_state { LEVEL_STATE_SERVING, LEVEL_STATE_RISING, LEVEL_STATE_UNSURE, LEVEL_STATE_HELD };
 
 /* Returns the state as far as this member has applied the log. */
 enum level_state level_state_of(const struct common *common);
-/* Returns why a member in LEVEL_STATE_HELD saves nothing, and the remedy. */
-const char *level_held_text(const struct common *common);
+/* Returns why a member in that state saves nothing, and the remedy; NULL if none is needed. */
+const char *level_problem(enum level_state state);
 
-/* Returns true if request may be proposed in that state: it deletes the setting, changes no key, or
- * logs a client in. */
+/* Returns true if request may be proposed despite that problem: it deletes the setting, only reads,
+ * or logs a client in. An empty transaction may not: see kv_status.lacks_level. */
 bool level_pin_admits(const struct kv_request *request);
 
 #endif
