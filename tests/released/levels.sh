@@ -10,3 +10,10 @@ known_level() { # PROGRAM
 }
 old_level=$(known_level "$old") && new_level=$(known_level "$new") || exit 1
 old_refusal="the cluster uses level $new_level"
+
+# Waits until the member NAME, which the old program has just founded, can be upgraded in place. That program hands over
+# the level from a copy of its status, which it renews after 50 ms.
+await_old_level() { # NAME
+    until_true "$1 has left level 0" status_has "$1" "^level: $old_level"
+    sleep 0.1
+}
