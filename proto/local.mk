@@ -70,6 +70,7 @@ libproto_a_SOURCES = \
 	proto/request.h proto/request_pb.h \
 	proto/rollout.c proto/rollout.h proto/rollout_pb.c \
 	proto/rollout_edits.c proto/rollout_edits.h \
+	proto/rollout_pause.c proto/rollout_pause.h \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h proto/status_table.h proto/status_text.c \
 	proto/status_report.c proto/status_report.h proto/verify.h \

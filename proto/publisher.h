@@ -30,6 +30,7 @@ struct publisher {
     char name[PUBLISHER_NAME_SIZE];
     struct bytes prefix; /* ends in '/' */
     kv_time expires;     /* 0: never */
+    bool is_read_only;   /* from LEVEL_READ_ONLY on */
 };
 
 /* Returns the id of the credential with this hash. It is printed as 16 hexadecimal digits. */
@@ -50,6 +51,8 @@ bool publisher_covers(const struct publisher *publisher, struct bytes key, bool 
 bool publisher_covers_scope(const struct publisher *publisher, const struct history_scope *scope);
 /* Returns true if prefix, which is empty or ends in '/', is at, above or below the publisher's. */
 bool publisher_overlaps(const struct publisher *publisher, struct bytes prefix);
+/* Errors: DENIED if the credential is read-only. */
+enum err_code publisher_check_write(const struct publisher *publisher, struct err *err) MUST_USE;
 /* Returns DENIED, with a text that names key and the prefix. */
 enum err_code publisher_refuse_key(const struct publisher *publisher, struct bytes key,
                                    struct err *err);

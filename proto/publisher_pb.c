@@ -30,7 +30,8 @@ struct bytes publisher_key(const char *prefix, uint64_t id, char space[PUBLISHER
 void publisher_encode(const struct publisher *publisher, struct buf *ret)
 {
     Fleet__Publisher message = FLEET__PUBLISHER__INIT;
-    message.hash = flat_array(publisher->hash, sizeof publisher->hash);
+    *(publisher->is_read_only ? &message.read_only_hash : &message.hash) =
+        flat_array(publisher->hash, sizeof publisher->hash);
     message.name = flat_text(publisher->name);
     message.prefix = message_field(publisher->prefix);
     message.expires = publisher->expires;
@@ -41,9 +42,12 @@ bool publisher_decode(struct bytes from, struct publisher *ret)
 {
     Fleet__Publisher message = FLEET__PUBLISHER__INIT;
     bool is_valid = flat_decode(from, &message.base);
-    *ret = (struct publisher){.prefix = message_bytes(message.prefix), .expires = message.expires};
+    *ret = (struct publisher){.prefix = message_bytes(message.prefix),
+                              .expires = message.expires,
+                              .is_read_only = message.hash.len == 0};
     return is_valid && ret->expires >= 0 && ret->prefix.size && feed_prefix_is_valid(ret->prefix) &&
-           flat_copy_array(message.hash, ret->hash, sizeof ret->hash) &&
+           flat_copy_array(ret->is_read_only ? message.read_only_hash : message.hash, ret->hash,
+                           sizeof ret->hash) &&
            flat_copy_text(message.name, ret->name, sizeof ret->name) && ret->name[0];
 }
 
@@ -77,6 +81,16 @@ bool publisher_overlaps(const struct publisher *publisher, struct bytes prefix)
 {
     return bytes_starts_with(prefix, publisher->prefix) ||
            bytes_starts_with(publisher->prefix, prefix);
+}
+
+enum err_code publisher_check_write(const struct publisher *publisher, struct err *err)
+{
+    if (!publisher->is_read_only)
+        return ERR_OK;
+    return err_set(err, ERR_DENIED,
+                   "the credential \"%s\" is read-only: add --dry-run, or use one that was "
+                   "created without --read-only",
+                   publisher->name);
 }
 
 static int shown_size(struct bytes key)

@@ -123,6 +123,8 @@ enum err_code publishers_admit(struct txn *txn, const struct entry_request *requ
     if (!code)
         code = publisher_load(stored, txn->time, &publisher->record, err);
     if (!code)
+        code = publisher_check_write(&publisher->record, err);
+    if (!code)
         code = read_record(txn, PUBLISHER_RECEIPTS_PREFIX, id, &publisher->receipts, err);
     if (code)
         return code;
