@@ -70,9 +70,12 @@ enum fleet_kind {
     FLEET_KIND_SYNC,
 };
 
+/* The source of a mount without -o prefix=. Mounts up to 1.2 send "", whatever they show. */
+#define FLEET_SOURCE_WHOLE "."
+
 struct fleet_role {
     enum fleet_kind kind;
-    char source[FLEET_SOURCE_SIZE]; /* -o prefix= of a sync client, or ""; untrusted */
+    char source[FLEET_SOURCE_SIZE]; /* -o prefix=, FLEET_SOURCE_WHOLE or ""; untrusted */
 };
 
 /* Reads the fields of a message. A kind that a later release adds is unknown. */
@@ -96,7 +99,7 @@ struct fleet_host {
     struct fleet_role role;
 };
 
-/* Returns the folder that a sync client installs, as far as its record tells. */
+/* Returns the folder that a host shows or installs, as far as its record tells. */
 struct bytes fleet_host_source(const struct fleet_host *host);
 
 /* prefix is that of enrolled, expired, refused or revoked hosts. The result borrows from space. */

@@ -60,7 +60,8 @@ bool fleet_role_decode(uint64_t kind, struct bytes source, struct fleet_role *re
 struct bytes fleet_host_source(const struct fleet_host *host)
 {
     struct bytes source = bytes_of_text(host->role.source);
-    return bytes_starts_with(source, host->prefix) ? source : host->prefix;
+    bool is_whole = strcmp(host->role.source, FLEET_SOURCE_WHOLE) == 0;
+    return !is_whole && bytes_starts_with(source, host->prefix) ? source : host->prefix;
 }
 
 void fleet_host_encode(const struct fleet_host *host, struct buf *ret)

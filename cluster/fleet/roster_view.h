@@ -15,6 +15,8 @@ struct roster_host {
     struct bytes id;
     const char *name, *group;
     struct bytes prefix;
+    struct bytes shown; /* the folder that it shows or installs, at or below prefix */
+    bool may_show_less; /* it has not told that folder, so shown is prefix */
     struct presence presence;
     kv_time seen; /* as in its record */
     bool is_ephemeral;

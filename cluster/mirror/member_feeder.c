@@ -348,7 +348,9 @@ static void close_feeder(struct feeder *feeder, void (*closed)(void *context), v
 static struct fleet_role role_of(const struct member_feeder_options *options)
 {
     struct fleet_role role = {.kind = options->is_sync ? FLEET_KIND_SYNC : FLEET_KIND_MOUNT};
-    const char *source = options->is_sync && options->source ? options->source : "";
+    const char *source = options->source    ? options->source
+                         : options->is_sync ? ""
+                                            : FLEET_SOURCE_WHOLE;
     size_t size = (size_t)snprintf(role.source, sizeof role.source, "%s", source);
     return size < sizeof role.source ? role : (struct fleet_role){0};
 }
