@@ -47,7 +47,8 @@ static bool step_is_valid(const struct rollout_step *step)
 bool rollout_policy_is_valid(const struct rollout_policy *policy)
 {
     if (policy->step_count == 0 || policy->step_count > ROLLOUT_STEPS_MAX || policy->bake_ms < 0 ||
-        policy->bake_ms > ROLLOUT_BAKE_MAX_MS || policy->max_failures_percent >= 100)
+        policy->bake_ms > ROLLOUT_BAKE_MAX_MS || policy->max_failures_percent >= 100 ||
+        policy->max_parallel_percent > 100)
         return false;
     for (size_t i = 0; i < policy->step_count; i++)
         if (!step_is_valid(&policy->steps[i]))
@@ -60,6 +61,15 @@ size_t rollout_allowed_failures(const struct rollout_policy *policy, size_t admi
 {
     uint32_t percent = policy->max_failures_percent;
     return percent ? admitted * percent / 100 : policy->max_failures;
+}
+
+size_t rollout_wave_size(const struct rollout_policy *policy, size_t connected)
+{
+    if (!rollout_policy_has_limit(policy))
+        return SIZE_MAX;
+    size_t size = policy->max_parallel ? policy->max_parallel
+                                       : connected * policy->max_parallel_percent / 100;
+    return size ? size : 1;
 }
 
 bool rollout_hosts_contain(const struct rollout_hosts *hosts, uint64_t number)
@@ -107,8 +117,12 @@ enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool ha
                                                  [ROLLOUT_WAIT_JOB] = ROLLOUT_PHASE_UNDOING,
                                                  [ROLLOUT_WAIT_NEW_FILE] = ROLLOUT_PHASE_RUNNING,
                                                  [ROLLOUT_WAIT_REPLACEMENT] = ROLLOUT_PHASE_BLOCKED,
-                                                 [ROLLOUT_WAIT_VANISHED] = ROLLOUT_PHASE_UNTESTED};
-    if (record->state == ROLLOUT_RUNNING)
+                                                 [ROLLOUT_WAIT_VANISHED] = ROLLOUT_PHASE_UNTESTED,
+                                                 [ROLLOUT_WAIT_PAUSED] = ROLLOUT_PHASE_PAUSED,
+                                                 [ROLLOUT_WAIT_WAVE] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_WAY_BACK] =
+                                                     ROLLOUT_PHASE_GOING_BACK};
+    if (record->state == ROLLOUT_RUNNING || record->progress.wait == ROLLOUT_WAIT_WAY_BACK)
         return of_wait[record->progress.wait];
     if (record->state != ROLLOUT_IDLE)
         return record->state == ROLLOUT_UNDOING ? ROLLOUT_PHASE_UNDOING : ROLLOUT_PHASE_ENDED;
@@ -121,11 +135,12 @@ enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool ha
 const char *rollout_phase_name(enum rollout_phase phase)
 {
     static const char *const names[] = {
-        [ROLLOUT_PHASE_CONFIRMED] = "confirmed", [ROLLOUT_PHASE_PENDING] = "pending",
-        [ROLLOUT_PHASE_RUNNING] = "running",     [ROLLOUT_PHASE_BAKING] = "baking",
-        [ROLLOUT_PHASE_NO_HOSTS] = "no_hosts",   [ROLLOUT_PHASE_UNDOING] = "undoing",
-        [ROLLOUT_PHASE_FAILED] = "failed",       [ROLLOUT_PHASE_BLOCKED] = "blocked",
-        [ROLLOUT_PHASE_UNTESTED] = "untested",   [ROLLOUT_PHASE_ENDED] = "ended"};
+        [ROLLOUT_PHASE_CONFIRMED] = "confirmed",   [ROLLOUT_PHASE_PENDING] = "pending",
+        [ROLLOUT_PHASE_RUNNING] = "running",       [ROLLOUT_PHASE_BAKING] = "baking",
+        [ROLLOUT_PHASE_NO_HOSTS] = "no_hosts",     [ROLLOUT_PHASE_UNDOING] = "undoing",
+        [ROLLOUT_PHASE_FAILED] = "failed",         [ROLLOUT_PHASE_BLOCKED] = "blocked",
+        [ROLLOUT_PHASE_UNTESTED] = "untested",     [ROLLOUT_PHASE_PAUSED] = "paused",
+        [ROLLOUT_PHASE_GOING_BACK] = "going_back", [ROLLOUT_PHASE_ENDED] = "ended"};
     return names[phase];
 }
 

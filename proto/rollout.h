@@ -7,7 +7,8 @@
  *                      deletes it when a rollout takes those changes. So its create revision is the
  *                      first change that waits, and its mod revision the last
  *     edits/FOLDER     apply records the last edits and their job (rollout_edits.h)
- *     admitted/FOLDER  the hosts that may have the target, while a rollout runs
+ *     admitted/FOLDER  the hosts that may have the target, while a rollout runs; and those that
+ *                      still keep it, on a way back
  *     guard/FOLDER     a "publish --rollback" without a policy (cluster/fleet/rollout/guard.h)
  *
  * Members limit each feed by these keys (mvcc/history/feed_window.h), and the leader advances the
@@ -24,7 +25,8 @@
  *
  * An attempt is one run of the steps for one target, the revision that it takes to the hosts. A
  * host is admitted when it may have the target. The bake is the time for which a step must work
- * before the next begins.
+ * before the next begins. Under a limit (max_parallel), hosts change in waves: when they are
+ * admitted, and on the way back from an attempt that has ended unconfirmed.
  *
  * Encoding: proto/schema/rollout.proto. Decoders return false for malformed input.
  *
@@ -101,11 +103,22 @@ struct rollout_policy {
     /* Instead of max_failures: this share of the admitted hosts, rounded down. Below 100.
      */
     uint32_t max_failures_percent;
+    /* Level 9. The hosts of one wave: a number, or else a share of the connected hosts, up to 100.
+     * Both 0: there is no limit. */
+    uint32_t max_parallel, max_parallel_percent;
 };
+
+static inline bool rollout_policy_has_limit(const struct rollout_policy *policy)
+{
+    return policy->max_parallel || policy->max_parallel_percent;
+}
 
 bool rollout_policy_is_valid(const struct rollout_policy *policy);
 /* Returns how many of so many admitted hosts may fail. */
 size_t rollout_allowed_failures(const struct rollout_policy *policy, size_t admitted);
+/* Returns how many of so many connected hosts may change together: at least 1, and SIZE_MAX without
+ * a limit. A share is rounded down. */
+size_t rollout_wave_size(const struct rollout_policy *policy, size_t connected);
 
 /* ---- records ---- */
 
@@ -142,6 +155,12 @@ enum rollout_wait {
     ROLLOUT_WAIT_NEW_FILE,    /* for a limited time */
     ROLLOUT_WAIT_REPLACEMENT, /* of a confirmed file; without a limit */
     ROLLOUT_WAIT_VANISHED,    /* it has no effect on connected hosts; see rollout_record.untested */
+    /* Level 9 */
+    ROLLOUT_WAIT_PAUSED, /* a pause overlaps the folder; it replaces any other wait of RUNNING */
+    ROLLOUT_WAIT_WAVE,   /* as RESULTS, and progress.queued hosts wait for their wave */
+    /* For the end of rollout_record.way_back. RUNNING: before the first host is admitted. UNDOING:
+     * the folder is restored, and only the result is missing. */
+    ROLLOUT_WAIT_WAY_BACK,
 };
 
 /* At most a second old. Only hosts that count are included. */
@@ -156,6 +175,7 @@ struct rollout_progress {
     /* Admitted hosts that have fallen silent in the last step. They are among late_hosts.
      * WAIT_BAKE then lasts up to ROLLOUT_SILENCE_MS longer than the policy says. */
     uint32_t silent;
+    uint32_t queued; /* level 9: hosts of this step that a limit or a pause still holds back */
     /* Untrusted text that names a few hosts of each kind, with reasons, or is "". */
     char failed_hosts[ROLLOUT_TEXT_SIZE], late_hosts[ROLLOUT_TEXT_SIZE];
     char excused_hosts[ROLLOUT_TEXT_SIZE];
@@ -252,9 +272,24 @@ struct rollout_repeats {
     uint64_t shared; /* a bit for each sample of last that the attempt before it had too */
 };
 
+/* Level 9. Under a limit, the hosts of an attempt that has ended unconfirmed return in waves. Until
+ * its wave, a host stays in admitted/FOLDER, and keeps the target. A way back can last through any
+ * state but ENDED. Meanwhile base is set, no host is admitted, and nothing is confirmed. */
+struct rollout_way_back {
+    /* The revision of the attempt's last list of admitted hosts. An older copy of that list may lack
+     * hosts. 0: there is no way back, and the other fields are 0 too. */
+    kv_rev listed;
+    uint32_t total; /* hosts that the attempt had admitted */
+    uint32_t left;  /* those that wait for their wave, or are in the current one */
+    kv_rev undo;    /* UNDOING with WAIT_WAY_BACK: as in the coming result */
+};
+
 struct rollout_record {
     struct rollout_policy policy;
     enum rollout_request request;
+    /* Level 9. The request, ABORT or PROMOTE, ignores the limit. During a way back, such an ABORT
+     * only releases the remaining hosts. It is cleared with the request. UNSET is always at once. */
+    bool is_at_once;
     enum rollout_state state;
     /* No host is sent an older state. A new record has the cluster's newest revision here, its
      * policy, and zeros in all other fields. */
@@ -291,7 +326,17 @@ struct rollout_record {
     /* The target of the last attempt that ROLLOUT_REQUEST_RESTART has ended, or 0. It
      * tells the command whether its request had an effect. */
     kv_rev restarted;
+    /* Level 9, RUNNING: PROMOTE has met a limit. The attempt admits all hosts in waves, without
+     * bakes or failures, and then ends as ROLLOUT_PROMOTED. An abort or a withdrawal can end it. */
+    bool is_promoted;
+    bool overrides_pause; /* it was promoted during the present pause; a later one stops it */
+    struct rollout_way_back way_back;
 };
+
+static inline bool rollout_is_going_back(const struct rollout_record *record)
+{
+    return record->way_back.listed != 0;
+}
 
 static inline bool rollout_has_target(const struct rollout_record *record)
 {
@@ -302,6 +347,12 @@ static inline bool rollout_has_target(const struct rollout_record *record)
 static inline bool rollout_is_in_last_step(const struct rollout_record *record)
 {
     return record->step + 1 >= record->policy.step_count;
+}
+
+/* Returns true if the running attempt has no further host to admit. */
+static inline bool rollout_has_reached_all(const struct rollout_record *record)
+{
+    return rollout_is_in_last_step(record) && !record->progress.queued;
 }
 
 /* Returns the revision for a return (feed.h) from the target. It is no change of the folder and no
@@ -324,9 +375,11 @@ enum rollout_phase {
     ROLLOUT_PHASE_BAKING,
     ROLLOUT_PHASE_NO_HOSTS,
     ROLLOUT_PHASE_UNDOING,
-    ROLLOUT_PHASE_FAILED,   /* the folder keeps changes that have failed */
-    ROLLOUT_PHASE_BLOCKED,  /* by lost hosts, a delay, or an unfinished replacement */
-    ROLLOUT_PHASE_UNTESTED, /* it is held only for hosts that have vanished */
+    ROLLOUT_PHASE_FAILED,     /* the folder keeps changes that have failed */
+    ROLLOUT_PHASE_BLOCKED,    /* by lost hosts, a delay, or an unfinished replacement */
+    ROLLOUT_PHASE_UNTESTED,   /* it is held only for hosts that have vanished */
+    ROLLOUT_PHASE_PAUSED,     /* ROLLOUT_WAIT_PAUSED. In IDLE, a pause leaves the phase as it is */
+    ROLLOUT_PHASE_GOING_BACK, /* ROLLOUT_WAIT_WAY_BACK. The same holds for a way back */
     ROLLOUT_PHASE_ENDED,
 };
 
@@ -371,8 +424,11 @@ struct rollout_admitted {
     kv_rev target;
     struct bytes hosts; /* each: the number, big-endian, and enum rollout_admission */
     /* The test that hosts are asked for (host_report.h). It rises when an attempt begins,
-     * with no hosts yet, and after each bake. */
+     * with no hosts yet, after each bake, and when a way back begins. */
     uint64_t test;
+    /* Level 9, under a limit: the hosts that were last admitted or released together, in the format
+     * of hosts. */
+    struct bytes wave;
 };
 
 /* id has at least 8 bytes. */

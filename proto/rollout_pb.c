@@ -122,11 +122,25 @@ static void encode_progress(const struct rollout_progress *progress, struct buf 
     message.excused = progress->excused;
     message.unaffected = progress->unaffected;
     message.silent = progress->silent;
+    message.queued = progress->queued;
     message.outer_size = progress->outer_size;
     message.failed_hosts = flat_text(progress->failed_hosts);
     message.late_hosts = flat_text(progress->late_hosts);
     message.excused_hosts = flat_text(progress->excused_hosts);
     flat_encode(&message.base, ret);
+}
+
+static void put_waves(const struct rollout_record *record, Rollout__Record *message)
+{
+    message->max_parallel = record->policy.max_parallel;
+    message->max_parallel_percent = record->policy.max_parallel_percent;
+    message->is_at_once = record->is_at_once;
+    message->is_promoted = record->is_promoted;
+    message->overrides_pause = record->overrides_pause;
+    message->way_back_listed = record->way_back.listed;
+    message->way_back_total = record->way_back.total;
+    message->way_back_left = record->way_back.left;
+    message->way_back_undo = record->way_back.undo;
 }
 
 void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
@@ -171,6 +185,7 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
     message.canaries = encode_hosts(&record->losses.canaries, canaries);
     message.lost_hosts = flat_text(record->losses.lost_hosts);
     message.lost_outer_size = record->losses.outer_size;
+    put_waves(record, &message);
     flat_encode(&message.base, ret);
     for (size_t i = 0; i < record->policy.step_count; i++)
         put_step(&record->policy.steps[i], ret);
@@ -192,6 +207,7 @@ void rollout_admitted_encode(const struct rollout_admitted *admitted, struct buf
     message.target = admitted->target;
     message.hosts = message_field(admitted->hosts);
     message.test = admitted->test;
+    message.wave = message_field(admitted->wave);
     flat_encode(&message.base, ret);
 }
 
@@ -254,8 +270,9 @@ static bool get_progress(struct bytes from, struct rollout_progress *ret)
                                      .excused = narrow(message.excused),
                                      .unaffected = narrow(message.unaffected),
                                      .silent = narrow(message.silent),
+                                     .queued = narrow(message.queued),
                                      .outer_size = narrow(message.outer_size)};
-    if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_VANISHED)
+    if (message.exact_wait && message.exact_wait <= ROLLOUT_WAIT_WAY_BACK)
         ret->wait = (enum rollout_wait)message.exact_wait;
     return ret->baked >= 0 &&
            flat_copy_text(message.failed_hosts, ret->failed_hosts, sizeof ret->failed_hosts) &&
@@ -333,6 +350,21 @@ static bool get_safeguards(const Rollout__Record *message, struct rollout_record
                           sizeof ret->losses.lost_hosts);
 }
 
+static bool get_waves(const Rollout__Record *message, struct rollout_record *ret)
+{
+    ret->policy.max_parallel = narrow(message->max_parallel);
+    ret->policy.max_parallel_percent = narrow(message->max_parallel_percent);
+    ret->is_at_once = message->is_at_once;
+    ret->is_promoted = message->is_promoted;
+    ret->overrides_pause = message->overrides_pause;
+    ret->way_back = (struct rollout_way_back){.listed = message->way_back_listed,
+                                              .total = narrow(message->way_back_total),
+                                              .left = narrow(message->way_back_left),
+                                              .undo = message->way_back_undo};
+    return ret->way_back.listed >= 0 && ret->way_back.undo >= 0 &&
+           ret->way_back.left <= ret->way_back.total;
+}
+
 static bool get_lists(struct bytes from, struct rollout_record *ret)
 {
     struct rollout_policy *policy = &ret->policy;
@@ -382,21 +414,30 @@ bool rollout_record_decode(struct bytes from, struct rollout_record *ret)
                                    .failed_total = message.failed_total};
     return get_lists(from, ret) && get_progress(message_bytes(message.progress), &ret->progress) &&
            flat_copy_text(message.cause, ret->cause, sizeof ret->cause) &&
-           get_safeguards(&message, ret) && rollout_policy_is_valid(&ret->policy) &&
-           has_ordered_revisions(ret);
+           get_safeguards(&message, ret) && get_waves(&message, ret) &&
+           rollout_policy_is_valid(&ret->policy) && has_ordered_revisions(ret);
+}
+
+static bool are_admissions_valid(struct bytes hosts)
+{
+    bool is_valid = hosts.size % ROLLOUT_ADMISSION_SIZE == 0;
+    for (size_t at = 0; is_valid && at < hosts.size; at += ROLLOUT_ADMISSION_SIZE) {
+        const uint8_t *entry = hosts.data + at;
+        uint8_t admission = entry[ROLLOUT_ADMISSION_SIZE - 1];
+        is_valid = (admission == ROLLOUT_ADMITTED || admission == ROLLOUT_ADMITTED_FAILING) &&
+                   (at == 0 || get_be64(entry - ROLLOUT_ADMISSION_SIZE) < get_be64(entry));
+    }
+    return is_valid;
 }
 
 bool rollout_admitted_decode(struct bytes from, struct rollout_admitted *ret)
 {
     Rollout__Admitted message = ROLLOUT__ADMITTED__INIT;
     bool is_valid = flat_decode(from, &message.base);
-    *ret = (struct rollout_admitted){message.target, message_bytes(message.hosts), message.test};
-    is_valid &= ret->target > 0 && ret->hosts.size % ROLLOUT_ADMISSION_SIZE == 0;
-    for (size_t at = 0; is_valid && at < ret->hosts.size; at += ROLLOUT_ADMISSION_SIZE) {
-        const uint8_t *entry = ret->hosts.data + at;
-        uint8_t admission = entry[ROLLOUT_ADMISSION_SIZE - 1];
-        is_valid = (admission == ROLLOUT_ADMITTED || admission == ROLLOUT_ADMITTED_FAILING) &&
-                   (at == 0 || get_be64(entry - ROLLOUT_ADMISSION_SIZE) < get_be64(entry));
-    }
-    return is_valid;
+    *ret = (struct rollout_admitted){.target = message.target,
+                                     .hosts = message_bytes(message.hosts),
+                                     .test = message.test,
+                                     .wave = message_bytes(message.wave)};
+    return is_valid && ret->target > 0 && are_admissions_valid(ret->hosts) &&
+           are_admissions_valid(ret->wave);
 }

@@ -5,7 +5,7 @@
 #include "proto/kv.h"
 
 #define FLEET_TXN_OPS_MAX 64
-#define FLEET_TXN_COMPARES_MAX 4
+#define FLEET_TXN_COMPARES_MAX 5
 
 /* Zeroed memory is empty. */
 struct fleet_txn {

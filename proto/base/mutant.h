@@ -185,62 +185,67 @@
     X(GATE_HURRIES_BARRIER, "a strict read does not wait for a check")
 
 /* These are for the simulation of rollouts. */
-#define ROLLOUT_MUTANTS(X) \
-    X(ROLLOUT_MISSES_DELETES, "a deletion in a folder with a policy starts no rollout") \
-    X(ROLLOUT_IGNORES_MARK, "a feed has the changes that wait for a rollout") \
-    X(ROLLOUT_ADMITS_ALL, "every feed has the target") \
-    X(ROLLOUT_SHOWS_STEPS_BETWEEN, "a feed that was held has each revision that it has missed") \
-    X(RETURN_OUTLASTS_JUMP, "the jump after a return lacks the changes that were taken back") \
-    X(ROLLOUT_UNDOES_EDITS, "a failed rollout restores its folder although that has changed") \
-    X(ROLLOUT_AWAITS_ABSENT, "a rollout waits for an absent host without a limit") \
-    X(ROLLOUT_SKIPS_BAKE, "a step does not bake") \
-    X(ROLLOUT_STEP_TOO_WIDE, "a step admits one host too many") \
-    X(GATE_SHOWS_REJECTED, "a host shows a state that its check has rejected") \
+#define ROLLOUT_MUTANTS(X)                                                                         \
+    X(ROLLOUT_MISSES_DELETES, "a deletion in a folder with a policy starts no rollout")            \
+    X(ROLLOUT_IGNORES_MARK, "a feed has the changes that wait for a rollout")                      \
+    X(ROLLOUT_ADMITS_ALL, "every feed has the target")                                             \
+    X(ROLLOUT_SHOWS_STEPS_BETWEEN, "a feed that was held has each revision that it has missed")    \
+    X(RETURN_OUTLASTS_JUMP, "the jump after a return lacks the changes that were taken back")      \
+    X(ROLLOUT_UNDOES_EDITS, "a failed rollout restores its folder although that has changed")      \
+    X(ROLLOUT_AWAITS_ABSENT, "a rollout waits for an absent host without a limit")                 \
+    X(ROLLOUT_SKIPS_BAKE, "a step does not bake")                                                  \
+    X(ROLLOUT_STEP_TOO_WIDE, "a step admits one host too many")                                    \
+    X(ROLLOUT_IGNORES_LIMIT, "a step admits its hosts together despite a limit")                   \
+    X(ROLLOUT_RELEASES_ALL, "a way back releases its hosts together")                              \
+    X(ROLLOUT_PROMOTES_ALL, "a promotion admits its hosts together despite a limit")               \
+    X(ROLLOUT_IGNORES_PAUSE, "a paused rollout admits further hosts")                              \
+    X(GATE_SHOWS_REJECTED, "a host shows a state that its check has rejected")                     \
     X(ROLLOUT_NEEDS_NO_SUCCESS, "a step passes without a host that has succeeded")
 
 /* These are for the simulation of services under a policy. */
-#define SERVICE_MUTANTS(X) \
-    /* returns */ \
-    X(RETURN_NOT_SENT, "hosts keep the files of an attempt that has ended unconfirmed") \
-    X(RETURN_NEEDS_MEMBER, "a host that a change has cut off does not return by itself") \
-    X(MOUNT_STARTS_ON_TRIAL, "a mount starts with unconfirmed files although a member answers") \
-    /* fair tests */ \
-    X(ROLLOUT_TRIES_BROKEN, "a host that fails on the confirmed files is tried like any other") \
-    X(ROLLOUT_COUNTS_UNAFFECTED, "a host whose output is unchanged approves a step") \
-    X(ROLLOUT_IGNORES_VANISHED, "a change that affects only vanished hosts is confirmed") \
-    X(ROLLOUT_COUNTS_RETURN, "a return is taken for an effect of the next attempt") \
-    X(ROLLOUT_SKIPS_ROUND_TRIP, "a host succeeds without an answer after the bake") \
-    X(ROLLOUT_BLAMES_STOPPED, "a host that has stopped cleanly fails the rollout") \
-    X(ROLLOUT_BLAMES_OUTAGE, "hosts are blamed for an outage of members") \
-    X(PROBE_HAS_NO_GRACE, "the first failure of a probe counts") \
-    X(ROLLOUT_EXCUSES_VICTIMS, "hosts that begin to fail without the change never count") \
-    X(ROLLOUT_BLAMES_SILENT, "one silent host fails the last step") \
-    X(ROLLOUT_IGNORES_SILENT, "silent hosts do not prolong the last bake") \
-    X(ROLLOUT_IGNORES_SHUTDOWNS, "a change may shut down one host after another") \
-    /* repeats */ \
-    X(ROLLOUT_FORGETS_LOST, "a repeated change goes to new hosts although others are lost") \
-    X(ROLLOUT_REPEATS_AT_ONCE, "files that have failed twice are tried again without a delay") \
-    X(ROLLOUT_FORGETS_HEALTH, "in a repeat, the victims count as failing before") \
-    X(ROLLOUT_LOSES_STOPPED, "each host that stops cleanly is lost") \
-    X(ROLLOUT_COUNTS_OLD_LOSSES, "losses before a confirmation block other changes") \
-    X(ROLLOUT_FORGETS_OLD_LOSSES, "a confirmation forgets all losses") \
-    /* undos and withdrawals */ \
-    X(ROLLOUT_UNDOES_OTHER_JOBS, "a failure undoes the changes of several jobs") \
-    X(ROLLOUT_UNDOES_RUNNING_JOB, "an undo does not wait for the job to end") \
-    X(ROLLOUT_IGNORES_WITHDRAWAL, "an attempt continues after its change was taken back") \
-    X(ROLLOUT_IGNORES_UNDO, "an undo to an unconfirmed version is no withdrawal") \
-    X(ROLLOUT_WITHDRAWS_LATE, "a partial withdrawal ends the last step") \
-    X(ROLLOUT_RESTARTS_ALWAYS, "a restart stops a rollout behind which only a swap file waits") \
-    X(ROLLOUT_UNDOES_MITIGATION, "a change that only failing hosts have tried is undone") \
-    /* commands of hosts */ \
-    X(GATE_CHECKS_APPLIED_FILES, "a check can reject the files that were last applied") \
-    X(GATE_NEVER_REPEATS, "a failed check is not repeated") \
-    X(PROBE_NEVER_REPEATS, "a probe is not repeated") \
-    /* reports, and the engine of sync */ \
-    X(REPORT_SKIPS_RECONNECT, "a host does not connect again after a reload") \
-    X(REPORT_SKIPS_GATE, "the gate does not learn the result of the hook") \
-    X(REPORT_HIDES_PROBLEM, "the problem of the engine is not reported") \
-    X(ENGINE_INSTALLS_UNSAVED, "the engine installs a state that is not durable") \
+#define SERVICE_MUTANTS(X)                                                                         \
+    /* returns */                                                                                  \
+    X(RETURN_NOT_SENT, "hosts keep the files of an attempt that has ended unconfirmed")            \
+    X(RETURN_NEEDS_MEMBER, "a host that a change has cut off does not return by itself")           \
+    X(MOUNT_STARTS_ON_TRIAL, "a mount starts with unconfirmed files although a member answers")    \
+    /* fair tests */                                                                               \
+    X(ROLLOUT_TRIES_BROKEN, "a host that fails on the confirmed files is tried like any other")    \
+    X(ROLLOUT_COUNTS_UNAFFECTED, "a host whose output is unchanged approves a step")               \
+    X(ROLLOUT_COUNTS_ANY_MOUNT, "a mount that does not show the change approves a step")           \
+    X(ROLLOUT_IGNORES_VANISHED, "a change that affects only vanished hosts is confirmed")          \
+    X(ROLLOUT_COUNTS_RETURN, "a return is taken for an effect of the next attempt")                \
+    X(ROLLOUT_SKIPS_ROUND_TRIP, "a host succeeds without an answer after the bake")                \
+    X(ROLLOUT_BLAMES_STOPPED, "a host that has stopped cleanly fails the rollout")                 \
+    X(ROLLOUT_BLAMES_OUTAGE, "hosts are blamed for an outage of members")                          \
+    X(PROBE_HAS_NO_GRACE, "the first failure of a probe counts")                                   \
+    X(ROLLOUT_EXCUSES_VICTIMS, "hosts that begin to fail without the change never count")          \
+    X(ROLLOUT_BLAMES_SILENT, "one silent host fails the last step")                                \
+    X(ROLLOUT_IGNORES_SILENT, "silent hosts do not prolong the last bake")                         \
+    X(ROLLOUT_IGNORES_SHUTDOWNS, "a change may shut down one host after another")                  \
+    /* repeats */                                                                                  \
+    X(ROLLOUT_FORGETS_LOST, "a repeated change goes to new hosts although others are lost")        \
+    X(ROLLOUT_REPEATS_AT_ONCE, "files that have failed twice are tried again without a delay")     \
+    X(ROLLOUT_FORGETS_HEALTH, "in a repeat, the victims count as failing before")                  \
+    X(ROLLOUT_LOSES_STOPPED, "each host that stops cleanly is lost")                               \
+    X(ROLLOUT_COUNTS_OLD_LOSSES, "losses before a confirmation block other changes")               \
+    X(ROLLOUT_FORGETS_OLD_LOSSES, "a confirmation forgets all losses")                             \
+    /* undos and withdrawals */                                                                    \
+    X(ROLLOUT_UNDOES_OTHER_JOBS, "a failure undoes the changes of several jobs")                   \
+    X(ROLLOUT_UNDOES_RUNNING_JOB, "an undo does not wait for the job to end")                      \
+    X(ROLLOUT_IGNORES_WITHDRAWAL, "an attempt continues after its change was taken back")          \
+    X(ROLLOUT_IGNORES_UNDO, "an undo to an unconfirmed version is no withdrawal")                  \
+    X(ROLLOUT_WITHDRAWS_LATE, "a partial withdrawal ends the last step")                           \
+    X(ROLLOUT_RESTARTS_ALWAYS, "a restart stops a rollout behind which only a swap file waits")    \
+    X(ROLLOUT_UNDOES_MITIGATION, "a change that only failing hosts have tried is undone")          \
+    /* commands of hosts */                                                                        \
+    X(GATE_CHECKS_APPLIED_FILES, "a check can reject the files that were last applied")            \
+    X(GATE_NEVER_REPEATS, "a failed check is not repeated")                                        \
+    X(PROBE_NEVER_REPEATS, "a probe is not repeated")                                              \
+    /* reports, and the engine of sync */                                                          \
+    X(REPORT_SKIPS_RECONNECT, "a host does not connect again after a reload")                      \
+    X(REPORT_SKIPS_GATE, "the gate does not learn the result of the hook")                         \
+    X(REPORT_HIDES_PROBLEM, "the problem of the engine is not reported")                           \
+    X(ENGINE_INSTALLS_UNSAVED, "the engine installs a state that is not durable")                  \
     X(ENGINE_CHECKS_UNDO, "a check can reject the output that was last applied")
 
 /* These are for the simulation of waits and guards. */

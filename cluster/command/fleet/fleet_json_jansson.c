@@ -153,7 +153,10 @@ static json_t *progress_of(const struct rollout_record *record, kv_time now)
                                         [ROLLOUT_WAIT_JOB] = "job",
                                         [ROLLOUT_WAIT_NEW_FILE] = "new_file",
                                         [ROLLOUT_WAIT_REPLACEMENT] = "replacement",
-                                        [ROLLOUT_WAIT_VANISHED] = "absent_hosts"};
+                                        [ROLLOUT_WAIT_VANISHED] = "absent_hosts",
+                                        [ROLLOUT_WAIT_PAUSED] = "pause",
+                                        [ROLLOUT_WAIT_WAVE] = "wave",
+                                        [ROLLOUT_WAIT_WAY_BACK] = "way_back"};
     const struct rollout_progress *progress = &record->progress;
     struct rollout_result so_far = rollout_result_so_far(record);
     json_int_t left_s = progress->wait == ROLLOUT_WAIT_BAKE ? rollout_bake_left_s(record, now) : 0;

@@ -199,6 +199,7 @@ static void explain_running(struct adviser *self)
         explain_silence(self);
         break;
     case ROLLOUT_WAIT_RESULTS:
+    case ROLLOUT_WAIT_WAVE:
         if (!record->progress.late_hosts[0])
             return;
         buf_append_format(&self->text, "the step needs the results of these hosts: ");
@@ -244,6 +245,8 @@ static void explain_running(struct adviser *self)
         add_note(self, "replacement", ADVICE_BLOCKING,
                  " would replace a whole one, so all changes wait until it is written completely");
         break;
+    case ROLLOUT_WAIT_PAUSED:
+    case ROLLOUT_WAIT_WAY_BACK:
     case ROLLOUT_WAIT_SPACE: /* these two occur only while undoing */
     case ROLLOUT_WAIT_JOB:
         return;
