@@ -59,7 +59,8 @@ enum err_code publisher_load(struct bytes stored, kv_time now, struct publisher 
     if (ret->expires && ret->expires <= now)
         return err_set(err, ERR_DENIED,
                        "the credential has expired: create a new one with \"concordfs host invite "
-                       "--publish\"");
+                       "--publish%s\"",
+                       ret->is_read_only ? " --read-only" : "");
     return ERR_OK;
 }
 

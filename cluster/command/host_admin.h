@@ -16,7 +16,7 @@ struct host_admin {
     const char *absent;
     bool finishes, is_json;
     bool is_long, includes_hosts, keeps_invitation, selects_all;
-    bool publishes, forces, is_ephemeral;
+    bool publishes, is_read_only, forces, is_ephemeral;
     const char *word; /* the operand after the action, such as a host or group; NULL: none */
     struct flags flags;
     struct client client;

@@ -66,9 +66,10 @@ static void format_item(const struct expiry_item *item, int64_t now_s, struct bu
     buf_append_format(ret, "the %s for \"%s\"", kind_names[item->kind], item->name);
     format_end(item->validity.end_s, now_s, ret);
     buf_append_format(ret,
-                      "; replace it with a new one from \"concordfs host invite%s\", or if it is "
+                      "; replace it with a new one from \"concordfs host invite%s%s\", or if it is "
                       "no longer needed, run \"concordfs host revoke --invitation %016" PRIx64 "\"",
-                      item->kind == EXPIRY_CREDENTIAL ? " --publish" : "", item->id);
+                      item->kind == EXPIRY_CREDENTIAL ? " --publish" : "",
+                      item->is_read_only ? " --read-only" : "", item->id);
 }
 
 void expiry_list_write_status(const struct expiry_list *list, const struct status_writer *to)

@@ -19,6 +19,7 @@ struct expiry_item {
     enum expiry_kind kind;
     char name[FLEET_NAME_SIZE]; /* an option, a group or a credential; it needs no escaping */
     uint64_t id;                /* not of a certificate */
+    bool is_read_only;          /* of a credential */
     const char *path;           /* of a certificate; borrowed */
     struct validity validity;
 };

@@ -68,7 +68,10 @@ static bool read_credential(const struct kv_range_result *records, const struct 
         find_record(records, publisher_key(PUBLISHER_RECEIPTS_PREFIX, id, key));
     struct validity validity = {record->create_time / NS_PER_S,
                                 publisher.expires ? publisher.expires / NS_PER_S : NEVER_S};
-    *ret = (struct candidate){.item = {.kind = EXPIRY_CREDENTIAL, .id = id, .validity = validity},
+    *ret = (struct candidate){.item = {.kind = EXPIRY_CREDENTIAL,
+                                       .id = id,
+                                       .is_read_only = publisher.is_read_only,
+                                       .validity = validity},
                               .prefix = publisher.prefix,
                               .last = receipts ? receipts : record};
     return fleet_name_copy(bytes_of_text(publisher.name), ret->item.name);
@@ -79,6 +82,8 @@ static int compare_purposes(const struct candidate *left, const struct candidate
 {
     if (left->item.kind != right->item.kind)
         return left->item.kind < right->item.kind ? -1 : 1;
+    if (left->item.is_read_only != right->item.is_read_only)
+        return left->item.is_read_only ? 1 : -1;
     int order = strcmp(left->item.name, right->item.name);
     return order ? order : bytes_compare(left->prefix, right->prefix);
 }

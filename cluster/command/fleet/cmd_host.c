@@ -6,7 +6,7 @@
 
 static const char help[] =
     "usage: concordfs host invite GROUP --prefix PREFIX [--uses N] [--ttl TIME] [--ephemeral]\n"
-    "       concordfs host invite NAME --prefix PREFIX --publish [--ttl TIME]\n"
+    "       concordfs host invite NAME --prefix PREFIX --publish [--read-only] [--ttl TIME]\n"
     "       concordfs host invitations [--json]\n"
     "       concordfs host list [--group GROUP] [--invitation ID] [--long] [--json]\n"
     "       concordfs host revoke HOST [--keep-invitation]\n"
@@ -50,6 +50,10 @@ static const struct option_row options[] = {
      "print a credential for \"concordfs publish --join\" instead; without --ttl it lasts until it "
      "is revoked",
      OPTION_FLAG(struct host_admin, publishes), .actions = "invite", .since = 4},
+    {"read-only", 0, NULL,
+     "with --publish: the credential can preview changes and read all files of PREFIX, but not "
+     "publish",
+     OPTION_FLAG(struct host_admin, is_read_only), .actions = "invite", .since = 20},
     {"group", 0, "GROUP", "all hosts of the group; revoke also removes its invitations",
      OPTION_TEXT(struct host_admin, group), .actions = "list revoke forget retry", .is_once = true},
     {"invitation", 0, "ID", "list its hosts, or revoke it; its hosts stay",

@@ -37,14 +37,19 @@ static void print_record(void *context, const struct fleet_invitation *record)
         readable_utc(record->expires / NS_PER_S).text, refunds[0] ? "  " : "", refunds);
 }
 
+static const char *kind_of(const struct publisher *record)
+{
+    return record->is_read_only ? "read-only" : "publishes";
+}
+
 static enum err_code print_publisher(void *context, const struct kv_item *item)
 {
     struct publisher record;
     (void)context;
     if (publisher_decode(item->value, &record))
         terminal_print_line(
-            stdout, "%016" PRIx64 "  %s  %.*s  publishes  %s %s", publisher_id(record.hash),
-            record.name, (int)record.prefix.size, (const char *)record.prefix.data,
+            stdout, "%016" PRIx64 "  %s  %.*s  %s  %s %s", publisher_id(record.hash), record.name,
+            (int)record.prefix.size, (const char *)record.prefix.data, kind_of(&record),
             !record.expires || record.expires > host_admin_now() ? "until" : "expired",
             record.expires ? readable_utc(record.expires / NS_PER_S).text : "revoked");
     return ERR_OK;
@@ -86,7 +91,7 @@ static enum err_code add_publisher(void *table, const struct kv_item *item)
     table_add(table, COLOR_NONE, record.prefix);
     table_add(table, COLOR_NONE, BYTES_EMPTY);
     add_expiry(table, record.expires);
-    table_add_format(table, COLOR_NONE, "publishes");
+    table_add(table, COLOR_NONE, bytes_of_text(kind_of(&record)));
     return ERR_OK;
 }
 
@@ -139,6 +144,7 @@ static enum err_code pack_publisher(void *array, const struct kv_item *item)
     struct json_t *json = pack("{so ss so}", "id", pack_id(publisher_id(record.hash)), "kind",
                                "publish", "name", pack_bytes(bytes_of_text(record.name)));
     add_validity(json, record.prefix, record.expires);
+    pack_add(json, "{sb}", "read_only", record.is_read_only);
     pack_element(array, json);
     return ERR_OK;
 }

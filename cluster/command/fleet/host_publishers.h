@@ -4,8 +4,8 @@
 
 #include "cluster/command/host_admin.h"
 
-/* Stores a credential with the hash, group, prefix and expiry of record. NOT_CAPABLE: the cluster's
- * feature level is too low. */
+/* Stores a credential with the hash, group, prefix and expiry of record, which is read-only if
+ * admin->is_read_only. NOT_CAPABLE: the cluster's feature level is too low. */
 enum err_code host_publishers_store(struct host_admin *admin,
                                     const struct fleet_invitation *record) MUST_USE;
 /* Deletes the credentials that have name or id, and prints each. name may be NULL.

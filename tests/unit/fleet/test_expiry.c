@@ -125,10 +125,15 @@ static void an_invitation_for_a_day_is_due_only_if_it_is_used_late(void **state)
     assert_int_equal(count_due(), 0);
 }
 
+#define READ_ONLY 9 /* the number of such a credential */
+
 static void put_credential(const char *prefix, uint8_t number, kv_time expires)
 {
-    struct publisher record = {
-        .hash = {number}, .name = "ci", .prefix = BYTES_LITERAL("/app/"), .expires = expires};
+    struct publisher record = {.hash = {number},
+                               .name = "ci",
+                               .prefix = BYTES_LITERAL("/app/"),
+                               .expires = expires,
+                               .is_read_only = number == READ_ONLY};
     char key[PUBLISHER_KEY_SIZE];
     struct buf value = {0};
     publisher_encode(&record, &value);
@@ -140,7 +145,9 @@ static void receipts_show_that_a_replaced_credential_is_in_use(void **state)
     (void)state;
     put_credential(PUBLISHER_PREFIX, 1, time_ns(NULL) + 90 * FLEET_DAY_NS);
     pass_days(85);
+    /* Neither can replace it. */
     (void)invite(1, "ci", 5, 90);
+    put_credential(PUBLISHER_PREFIX, READ_ONLY, 0);
     assert_int_equal(count_due(), 1);
     put_credential(PUBLISHER_PREFIX, 2, 0);
     assert_int_equal(count_due(), 0);
