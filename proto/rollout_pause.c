@@ -5,6 +5,8 @@
 #include "proto/base/readable.h"
 #include "proto/base/wire.h"
 
+#define FOLDER_SHOWN_MAX 54
+
 /* These field numbers are stored (mvcc/FORMAT). */
 enum { PAUSE = 1 };
 enum { FOLDER = 1, AUTHOR, REASON, SINCE };
@@ -127,4 +129,18 @@ void rollout_pause_format(const struct rollout_pause *pause, struct buf *ret)
     buf_append(ret, pause->author);
     buf_append_format(ret, " since %s: ", readable_utc(pause->since / NS_PER_S).text);
     buf_append(ret, pause->reason);
+}
+
+/* A long folder is cut, so that the reason fits. */
+enum err_code rollout_pause_refuse(const struct rollout_pause *pause, struct err *err)
+{
+    struct bytes folder = pause->folder.size ? pause->folder : BYTES_LITERAL("/");
+    bool is_cut = folder.size > FOLDER_SHOWN_MAX;
+    struct buf text = {0};
+    rollout_pause_format(pause, &text);
+    err_set(err, ERR_DENIED, "nothing was changed: \"%.*s%s\" is %.*s",
+            is_cut ? FOLDER_SHOWN_MAX : (int)folder.size, (const char *)folder.data,
+            is_cut ? "..." : "", (int)text.size, (const char *)text.data);
+    buf_release(&text);
+    return ERR_DENIED;
 }

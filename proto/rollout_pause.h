@@ -59,5 +59,7 @@ void rollout_pauses_keep_overlapping(struct bytes list, struct bytes folder, str
 
 /* Appends "paused by USER@HOST since 2026-01-31T12:00:00Z: REASON". */
 void rollout_pause_format(const struct rollout_pause *pause, struct buf *ret);
+/* Returns DENIED, with the text for a publish that pause has stopped. */
+enum err_code rollout_pause_refuse(const struct rollout_pause *pause, struct err *err);
 
 #endif

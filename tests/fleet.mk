@@ -30,6 +30,9 @@ EXTRA_DIST += tests/script/nginx.sh
 UNIT += tests/unit/history/test_publish
 tests_unit_history_test_publish_LDADD = $(TREE_TEST_LIBS)
 
+UNIT += tests/unit/fleet/test_publish_pauses
+tests_unit_fleet_test_publish_pauses_LDADD = $(CLUSTER_LDADD)
+
 UNIT += tests/unit/fleet/test_publish_ranges
 tests_unit_fleet_test_publish_ranges_LDADD = $(CLUSTER_LDADD)
 

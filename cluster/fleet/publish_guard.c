@@ -7,7 +7,7 @@
 #include "cluster/fleet/report_table.h"
 #include "proto/feed.h"
 #include "proto/pieces.h"
-#include "proto/rollout.h"
+#include "proto/rollout_pause.h"
 #include "proto/status.h"
 
 #define ID_DIGITS 12 /* as in "host list" */
@@ -171,6 +171,9 @@ static enum err_code admit_write(struct publish_guard *guard,
 {
     const struct socket_request *request = &published->request;
     struct kv_request *main = &guard->main;
+    enum err_code code = publisher_check_write(guard->publisher, err);
+    if (code)
+        return code;
     guard->access = GUARD_STAGING;
     main->publisher.id = publisher_id(guard->publisher->hash);
     if (request->kind == SOCKET_HISTORY_CHANGE) {
@@ -340,6 +343,16 @@ static struct bytes reduce_folders(const struct publish_guard *guard, struct byt
     return keep(guard, &value);
 }
 
+/* A pause above the prefix is shown with its reason, because it stops the credential too. */
+static bool reduce_pauses(const struct publish_guard *guard, struct kv_item *item)
+{
+    struct buf value = {0};
+    rollout_pauses_keep_overlapping(item->value, guard->publisher->prefix, &value);
+    item->value = keep(guard, &value);
+    item->size = item->value.size;
+    return item->size > 0;
+}
+
 /* Returns true if all hosts that a rollout of folder has counted lie within the prefix. */
 static bool has_only_own_hosts(const struct publish_guard *guard, struct bytes folder,
                                uint32_t outer_size)
@@ -384,6 +397,8 @@ static bool reduce_record(const struct publish_guard *guard, struct kv_item *ite
     if (strip(item->key, ROLLOUT_ADMITTED_PREFIX, &folder) ||
         strip(item->key, ROLLOUT_GUARD_PREFIX, &folder))
         return is_inside(guard->publisher, folder);
+    if (bytes_equal(item->key, BYTES_LITERAL(ROLLOUT_PAUSED_KEY)))
+        return reduce_pauses(guard, item);
     if (bytes_equal(item->key, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY)))
         item->value = reduce_folders(guard, item->value);
     else if (strip(item->key, ROLLOUT_RECORD_PREFIX, &folder) &&

@@ -7,12 +7,12 @@
  *
  *     range      a file in its prefix, or any attributes there; the files between two keys that
  *                begin with its prefix; the chunks and locks of a file, if the request names it as
- *                the subject; whether any lock exists; the hosts, members' mounts and rollouts that
- *                overlap its prefix, without a limit
+ *                the subject; whether any lock exists; the hosts, members' mounts, rollouts and
+ *                pauses that overlap its prefix, without a limit
  *     query      differences and changes in its prefix, without notes; the revision of a time
  *     status     the limits of a change, and the feature level
  *     member     the reports of those hosts and mounts
- *     txn, lease, change    as apply decides (mvcc/store/publishers.h)
+ *     txn, lease, change    as apply decides (mvcc/store/publishers.h), unless it is read-only
  *
  * A host's report may quote any file that it mounts. So its name and texts are hidden if it mounts
  * more than the prefix, and so are the texts of a rollout that has counted such a host, or whose

@@ -7,6 +7,7 @@
 #include "proto/acl.h"
 #include "proto/level.h"
 #include "proto/pieces.h"
+#include "proto/rollout_pause.h"
 
 #define SET_ID_BITS ((uint32_t)(S_ISUID | S_ISGID))
 #define KEY_SHOWN_MAX 120
@@ -19,14 +20,11 @@ static enum err_code refuse(struct err *err, const char *what)
 /* ---- entries ---- */
 
 /* *ret is empty if there is no such key. */
-static enum err_code read_record(struct txn *txn, const char *prefix, uint64_t id,
-                                 struct bytes *ret, struct err *err)
+static enum err_code read_key(struct txn *txn, struct bytes key, struct bytes *ret, struct err *err)
 {
-    char space[PUBLISHER_KEY_SIZE];
     struct head head;
     *ret = BYTES_EMPTY;
-    enum err_code code = index_get(&txn->view, publisher_key(prefix, id, space), txn->main - 1,
-                                   &txn->arena, &head, ret, err);
+    enum err_code code = index_get(&txn->view, key, txn->main - 1, &txn->arena, &head, ret, err);
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
@@ -114,18 +112,20 @@ enum err_code publishers_admit(struct txn *txn, const struct entry_request *requ
                                struct err *err)
 {
     uint64_t id = request->publisher.id;
+    char space[PUBLISHER_KEY_SIZE];
     struct bytes stored;
     if (!id)
         return ERR_OK;
     struct txn_publisher *publisher = ARENA_NEW(&txn->arena, struct txn_publisher);
     publisher->claim = request->publisher;
-    enum err_code code = read_record(txn, PUBLISHER_PREFIX, id, &stored, err);
+    enum err_code code = read_key(txn, publisher_key(PUBLISHER_PREFIX, id, space), &stored, err);
     if (!code)
         code = publisher_load(stored, txn->time, &publisher->record, err);
     if (!code)
         code = publisher_check_write(&publisher->record, err);
     if (!code)
-        code = read_record(txn, PUBLISHER_RECEIPTS_PREFIX, id, &publisher->receipts, err);
+        code = read_key(txn, publisher_key(PUBLISHER_RECEIPTS_PREFIX, id, space),
+                        &publisher->receipts, err);
     if (code)
         return code;
     txn->publisher = publisher;
@@ -313,16 +313,32 @@ static enum err_code confine_step(struct ancestry *ancestry, bool is_publish,
                : refuse(ancestry->source->err, "delete the folder of its prefix");
 }
 
-enum err_code publishers_confine(const struct txn *txn, const struct history_source *source,
+/* A cluster below LEVEL_PAUSES can have the key from a backup, and its older members ignore it. */
+static enum err_code check_pauses(struct txn *txn, const struct plan *plan, struct err *err)
+{
+    struct rollout_pause pause;
+    struct bytes pauses;
+    if (txn->store->level < LEVEL_PAUSES)
+        return ERR_OK;
+    enum err_code code = read_key(txn, BYTES_LITERAL(ROLLOUT_PAUSED_KEY), &pauses, err);
+    for (struct cursor list = cursor_of(pauses); !code && rollout_pauses_next(&list, &pause);)
+        for (size_t i = 0; i < plan->count; i++)
+            if (rollout_pause_covers(&pause, plan->steps[i]->pair.key))
+                return rollout_pause_refuse(&pause, err);
+    return code;
+}
+
+enum err_code publishers_confine(struct txn *txn, const struct history_source *source,
                                  const struct history_change *change, struct plan *plan)
 {
     struct ancestry ancestry = {
         .source = source, .publisher = &txn->publisher->record, .level = txn->store->level};
+    bool is_publish = change->action == HISTORY_PUBLISH;
     enum err_code code = check_root(source, ancestry.publisher);
     for (size_t i = 0; i < plan->count && !code; i++)
-        code = confine_step(&ancestry, change->action == HISTORY_PUBLISH, &plan->steps[i]->pair);
+        code = confine_step(&ancestry, is_publish, &plan->steps[i]->pair);
     buf_release(&ancestry.folders);
-    return code;
+    return code || !is_publish ? code : check_pauses(txn, plan, source->err);
 }
 
 /* Like the note, the receipt is charged to the quota, but never refused. */

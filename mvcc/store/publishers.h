@@ -8,6 +8,9 @@
  *               base of that change's guard
  *     unguard   one of its own changes
  *
+ * A read-only credential may do none of this. From LEVEL_PAUSES on, a publish is refused as a whole
+ * if it changes anything in a paused folder (proto/rollout_pause.h); a restore is not.
+ *
  * A publish keeps the owner and the extended attributes of what exists. What is new has the user
  * and group of a folder above it within the prefix, and no extended attributes but ACLs. A file
  * that it changes loses its set-ID bits and capabilities, from LEVEL_NARROWING on unless it only
@@ -42,7 +45,7 @@ enum err_code publishers_admit(struct txn *txn, const struct entry_request *requ
 bool publishers_is_repeated(const struct txn *txn);
 /* Checks each step, and completes or reduces its attributes as described above. DENIED; EXISTS (a
  * file has the name of the prefix's folder). */
-enum err_code publishers_confine(const struct txn *txn, const struct history_source *source,
+enum err_code publishers_confine(struct txn *txn, const struct history_source *source,
                                  const struct history_change *change, struct plan *plan) MUST_USE;
 /* Stores the receipt if txn has changed anything. */
 enum err_code publishers_add_receipt(struct txn *txn, struct err *err) MUST_USE;

@@ -1,8 +1,9 @@
-/* Credentials, receipts and the messages of publishers. What is accepted survives encoding, and the
- * guard admits no read of a file outside the prefix, and no write without the credential. */
+/* Credentials, receipts, pauses and the messages of publishers. What is accepted survives encoding,
+ * and the guard admits no read of a file outside the prefix, and no write without the credential. */
 #include "cluster/fleet/publish_guard.h"
 #include "cluster/fleet/report_table.h"
 #include "cluster/fleet/rollout/guard_record.h"
+#include "proto/rollout_pause.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -73,6 +74,26 @@ static void try_rollback_guard(struct bytes from, struct buf *again)
     arena_release(&arena);
 }
 
+/* Apply and the guard read whatever an administrator has put at the key. */
+static void try_pauses(struct bytes from, struct buf *again)
+{
+    const struct rollout_pause added = {.folder = BYTES_LITERAL("/app/")};
+    struct rollout_pause pause;
+    struct err err;
+    buf_clear(again);
+    rollout_pauses_keep_overlapping(from, added.folder, again);
+    for (struct cursor list = cursor_of(buf_bytes(again)); rollout_pauses_next(&list, &pause);) {
+        CHECK(rollout_overlaps(pause.folder, added.folder));
+        CHECK(rollout_pause_refuse(&pause, &err) == ERR_DENIED);
+    }
+    buf_clear(again);
+    bool fits = rollout_pauses_put(from, &added, again);
+    CHECK(fits == rollout_pauses_find(buf_bytes(again), added.folder, NULL));
+    buf_clear(again);
+    rollout_pauses_remove(from, added.folder, again);
+    CHECK(!rollout_pauses_find(buf_bytes(again), added.folder, NULL));
+}
+
 static void try_records(struct bytes from, struct buf *again)
 {
     struct publisher publisher = {.prefix = BYTES_LITERAL("/")};
@@ -103,6 +124,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_messages(bytes_of(data, size), &again);
     try_records(bytes_of(data, size), &again);
     try_rollback_guard(bytes_of(data, size), &again);
+    try_pauses(bytes_of(data, size), &again);
     buf_release(&again);
     return 0;
 }

@@ -20,6 +20,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/publish_content.c cluster/command/fleet/publish_content.h \
 	cluster/command/fleet/publish_limits.c cluster/command/fleet/publish_limits.h \
 	cluster/command/fleet/publish_modes.c cluster/command/fleet/publish_modes.h \
+	cluster/command/fleet/publish_pauses.c cluster/command/fleet/publish_pauses.h \
 	cluster/command/fleet/publish_plan.c cluster/command/fleet/publish_plan.h \
 	cluster/command/fleet/publish_policy.c cluster/command/fleet/publish_policy.h \
 	cluster/command/fleet/publish_rollback.c cluster/command/fleet/publish_rollback.h \

@@ -1,6 +1,7 @@
 #include "cluster/command/fleet/publish_policy.h"
 
 #include "cluster/command/terminal.h"
+#include "proto/rollout_pause.h"
 
 static bool is_covered(const struct rollout_list *list, struct bytes key)
 {
@@ -43,14 +44,15 @@ static enum err_code repeat_if_inconclusive(struct publish_plan *plan, struct by
     return publish_plan_make_anyway(plan, folder, err);
 }
 
-enum err_code publish_policy_repeat(struct publish_plan *plan, struct err *err)
+enum err_code publish_policy_repeat(struct publish_plan *plan, struct bytes pauses, struct err *err)
 {
     struct rollout_list list = {0};
     struct buf folder = {0};
     rollout_folder_of_scope(&plan->location->scope, &folder);
     enum err_code code = rollout_list_read(plan->client, &list, err);
     for (size_t i = 0; !code && !plan->changes.count && i < list.count; i++)
-        if (rollout_overlaps(list.folders[i], buf_bytes(&folder)))
+        if (rollout_overlaps(list.folders[i], buf_bytes(&folder)) &&
+            !rollout_pauses_find_overlap(pauses, list.folders[i], NULL))
             code = repeat_if_inconclusive(plan, list.folders[i], err);
     rollout_list_release(&list);
     buf_release(&folder);

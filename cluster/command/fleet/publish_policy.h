@@ -16,8 +16,10 @@ struct publish_policy {
 
 /* An inconclusive change stays in the folder, so a pipeline that runs again after the outage finds
  * nothing to do. This lets a plan without changes write one file again, which begins a new
- * rollout. Errors: those of client_call. */
-enum err_code publish_policy_repeat(struct publish_plan *plan, struct err *err) MUST_USE;
+ * rollout. It skips a policy that one of pauses (proto/rollout_pause.h) holds. Errors: those of
+ * client_call. */
+enum err_code publish_policy_repeat(struct publish_plan *plan, struct bytes pauses,
+                                    struct err *err) MUST_USE;
 /* Call it before each attempt to apply plan. It sets is_staged and list. Errors: INVALID if
  * rolls_back, and a policy covers only some of the changes; those of rollout_check. */
 enum err_code publish_policy_check(struct invocation *invocation, struct publish_policy *policy,
