@@ -28,6 +28,9 @@ static const struct {
     [HOST_WARNING_EXPOSED] = {"exposed", "all users can read ",
                               ", although a folder above is private in the cluster; give a secret "
                               "mode 600, or else give that folder mode 755"},
+    [HOST_WARNING_EDITED] = {"edited", "edited locally: ",
+                             "; sync reverts such edits, so publish those that should stay; "
+                             "\"concordfs status\" there shows where their copies are"},
     [HOST_WARNING_OUTSIDE] = {"outside_paths", "added outside the PATHs, and so not installed: ",
                               "; this is harmless for a file that is meant for other hosts; if "
                               "the host needs it, restart the client with a further PATH"}};
@@ -70,6 +73,16 @@ bool host_warnings_next(struct cursor *list, struct host_warning *ret)
                                      count, names};
         return true;
     }
+    return false;
+}
+
+bool host_warnings_find(const struct host_warnings *list, enum host_warning_kind kind,
+                        struct host_warning *ret)
+{
+    struct cursor cursor = cursor_of(host_warnings_bytes(list));
+    while (host_warnings_next(&cursor, ret))
+        if (ret->kind == kind)
+            return true;
     return false;
 }
 

@@ -26,6 +26,7 @@ enum host_warning_kind {
     HOST_WARNING_OUTSIDE,    /* files were added outside the PATHs */
     HOST_WARNING_NO_ACCESS,  /* the host keeps files with a rule from their service; since 0.9 */
     HOST_WARNING_OPENED,     /* a rule has opened files to their owner's own group; since 1.0 */
+    HOST_WARNING_EDITED,     /* managed files were edited on the host; since 2.0 */
     HOST_WARNING_KINDS
 };
 
@@ -59,6 +60,9 @@ bool host_warnings_add(struct host_warnings *list, const struct host_warning *wa
 /* Reads the next warning of host_warnings_bytes, and skips unknown kinds. Returns false at the end,
  * or where the list is malformed. ret borrows from it. */
 bool host_warnings_next(struct cursor *list, struct host_warning *ret) MUST_USE;
+/* Finds the first warning of kind, and returns false if there is none. ret borrows from list. */
+bool host_warnings_find(const struct host_warnings *list, enum host_warning_kind kind,
+                        struct host_warning *ret) MUST_USE;
 /* Leaves only the revisions of each warning. */
 void host_warnings_hide(struct host_warnings *list);
 

@@ -58,6 +58,7 @@ LONG_TESTS = \
 	tests/script/guide-certificates \
 	tests/script/outage \
 	tests/script/host-warnings \
+	tests/script/sync-edits \
 	tests/script/trust \
 	tests/mount/69-disks.sh \
 	tests/mount/88-lock-file.sh \

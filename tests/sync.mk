@@ -32,6 +32,11 @@ tests_unit_fs_sync_test_installer_rules_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS
 tests_unit_fs_sync_test_installer_rules_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs,--wrap=getpwnam
 
+UNIT += tests/unit/fs/sync/test_recent_edits
+tests_unit_fs_sync_test_recent_edits_LDADD = $(INSTALLER_LDADD) $(CMOCKA_LIBS)
+tests_unit_fs_sync_test_recent_edits_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=fsync,--wrap=fdatasync,--wrap=syncfs
+
 FUZZ += tests/fuzz/fuzz_sync_rules
 tests_fuzz_fuzz_sync_rules_SOURCES = tests/fuzz/fuzz_sync_rules.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_sync_rules_LDADD = libproto.a libbase.a

@@ -6,7 +6,7 @@
 #include "cluster/fleet/reports.h"
 #include "cluster/rpc/metrics_text.h"
 
-enum { COUNT_CONNECTED, COUNT_FAILED, COUNT_LATE, COUNT_DISCONNECTED, COUNT_KINDS };
+enum { COUNT_CONNECTED, COUNT_FAILED, COUNT_LATE, COUNT_EDITED, COUNT_DISCONNECTED, COUNT_KINDS };
 
 struct groups {
     size_t count;
@@ -51,6 +51,23 @@ static void count_entry(struct group *group, const struct report_entry *entry, u
     group->counts[COUNT_LATE] += entry->id.size && (is_behind || report->problem[0]);
 }
 
+/* A host with --once is hardly ever connected. It counts on the member of its last run, as far as
+ * table knows of the others. */
+static bool is_edited(const struct report_table *table, const struct report_entry *entry,
+                      int64_t now_ms)
+{
+    struct host_warning warning;
+    if (!host_warnings_find(&entry->report.warnings, HOST_WARNING_EDITED, &warning))
+        return false;
+    if (entry->is_connected)
+        return true;
+    for (const struct report_entry *other = NULL;
+         (other = report_table_find(table, buf_bytes(&entry->id), other));)
+        if (other->connected_ms > entry->connected_ms)
+            return false;
+    return entry->report.is_one_shot && now_ms - entry->seen_ms < REPORT_METRICS_ONE_SHOT_MS;
+}
+
 static void write_kind(const struct groups *groups, size_t kind, struct buf *ret)
 {
     static const struct {
@@ -59,6 +76,7 @@ static void write_kind(const struct groups *groups, size_t kind, struct buf *ret
         {"concordfs_hosts_connected", "Hosts that are connected to this member."},
         {"concordfs_hosts_failed", "Connected hosts whose last --on-change command has failed."},
         {"concordfs_hosts_late", "Connected hosts whose copy is not being updated."},
+        {"concordfs_hosts_edited", "Hosts of this member that report a local edit."},
         {"concordfs_hosts_disconnected",
          "Hosts that reach no member, and have not stopped cleanly."},
     };
@@ -82,11 +100,13 @@ void report_metrics_write(struct report_metrics *metrics, const struct report_ta
     REPORT_TABLE_FOR_EACH(link, table)
     {
         const struct report_entry *entry = report_entry_of(link);
-        if (entry->member_id == status->member_id)
-            count_entry(group_for(&groups, entry->group), entry, status->cluster_id, metrics->due,
-                        rollouts);
+        if (entry->member_id != status->member_id)
+            continue;
+        struct group *group = group_for(&groups, entry->group);
+        count_entry(group, entry, status->cluster_id, metrics->due, rollouts);
+        group->counts[COUNT_EDITED] += is_edited(table, entry, now_ms);
     }
-    for (size_t kind = 0; kind <= COUNT_LATE; kind++)
+    for (size_t kind = 0; kind < COUNT_DISCONNECTED; kind++)
         write_kind(&groups, kind, ret);
 }
 

@@ -7,6 +7,7 @@
 
 #define REPORT_METRICS_GROUPS_MAX 64 /* the others are added up as "(other)" */
 #define REPORT_METRICS_LATE_MS 30000
+#define REPORT_METRICS_ONE_SHOT_MS 86400000 /* how long the edits of a run with --once count */
 
 /* Zeroed memory is the start. */
 struct report_metrics {

@@ -147,13 +147,12 @@ static bool is_up_to_date(const struct gate_state *gate, const struct engine_sta
 /* Writes the newest warning of files outside the PATHs. */
 static void write_outside(const struct status_writer *to, const struct host_warnings *warnings)
 {
-    struct cursor list = cursor_of(host_warnings_bytes(warnings));
+    struct host_warning warning;
     struct buf text = {0};
-    for (struct host_warning warning; !text.size && host_warnings_next(&list, &warning);)
-        if (warning.kind == HOST_WARNING_OUTSIDE)
-            host_warning_format(&warning, &text);
-    if (text.size)
-        write_taken(to, STATUS_SYNC_OUTSIDE, bytes_to_text(buf_bytes(&text)));
+    if (!host_warnings_find(warnings, HOST_WARNING_OUTSIDE, &warning))
+        return;
+    host_warning_format(&warning, &text);
+    write_taken(to, STATUS_SYNC_OUTSIDE, bytes_to_text(buf_bytes(&text)));
     buf_release(&text);
 }
 

@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "fs/sync/engine_internal_uv.h"
 #include "proto/base/backoff.h"
@@ -121,6 +122,21 @@ static void update_warnings(struct engine *engine)
     buf_release(&unreadable);
 }
 
+/* Any task may find an edit, and one whose repair has failed matters most. */
+static void update_edited(struct engine *engine)
+{
+    struct engine_disk *disk = &engine->disk;
+    struct buf paths = {0};
+    recent_edits_expire(&disk->recent_edits, time(NULL));
+    if (!disk->recent_edits.has_changed)
+        return;
+    disk->recent_edits.has_changed = false;
+    recent_edits_list(&disk->recent_edits, &paths);
+    warnings_set_edited(&disk->warnings, &paths);
+    engine->state.warnings = disk->warnings.list;
+    buf_release(&paths);
+}
+
 static void end_following(struct engine *engine)
 {
     struct err why;
@@ -173,6 +189,7 @@ void engine_end_task(struct engine *engine)
         memcpy(engine->state.exposure, engine->disk.exposure.warning, EXPOSURE_TEXT_SIZE);
         memcpy(engine->state.lockout, engine->disk.lockouts.warning, INSTALLER_WARNING_SIZE);
         engine->state.oldest_stored = engine->disk.accepted.oldest_stored;
+        update_edited(engine);
         if (engine->task.leaves_garbage && engine->collect_ms == NEVER)
             engine->collect_ms = now_ms(engine) + COLLECT_DELAY_MS;
     }
@@ -405,13 +422,23 @@ struct hook *engine_hook(struct engine *engine)
     return engine->reload.hook;
 }
 
+/* A review cannot end the warning of an edit, so that one delays no report. */
+static bool depend_on_review(const struct host_warnings *warnings)
+{
+    struct cursor list = cursor_of(host_warnings_bytes(warnings));
+    for (struct host_warning warning; host_warnings_next(&list, &warning);)
+        if (warning.kind != HOST_WARNING_EDITED)
+            return true;
+    return false;
+}
+
 void engine_state_get(const struct engine *engine, struct engine_state *ret)
 {
     *ret = engine->state;
     if (engine->input.oldest_stored < ret->oldest_stored)
         ret->oldest_stored = engine->input.oldest_stored;
     ret->overflowed = ret->is_withheld ? engine->trial.overflowed : 0;
-    ret->are_warnings_in_doubt = ret->warnings.size && engine_is_review_due(engine);
+    ret->are_warnings_in_doubt = engine_is_review_due(engine) && depend_on_review(&ret->warnings);
     ret->problem = engine->problem.code ? &engine->problem : NULL;
     ret->is_stuck =
         engine->task.kind == IDLE && engine->input.is_broken && engine->input.has_unsaved_change;

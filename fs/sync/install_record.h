@@ -11,5 +11,9 @@ struct manifest_record **install_record_intents(struct installer *installer,
 /* Records the other steps, and saves what recovery could not find by itself. */
 enum err_code install_record_success(struct installer *installer, const struct install_plan *plan,
                                      struct err *err) MUST_USE;
+/* Appends the paths, each with a NUL, of the local edits in plan of which the cluster is warned.
+ * Call it before the intents are recorded. */
+void install_list_edits(struct installer *installer, const struct install_plan *plan,
+                        struct buf *ret);
 
 #endif

@@ -19,6 +19,7 @@ struct installer {
     struct installer_privacy privacy;
     struct buf unreviewed;        /* the paths that await installer_review */
     struct buf kept_seeds;        /* for installer_take_kept_seeds */
+    struct buf edits;             /* for installer_take_edits */
     struct scope spared;          /* by installer_spare */
     struct hash_table met_strays; /* since the last change of the set (install_strays.h) */
     /* The size of the copies of stray files: now, and at the last warning (install_copies.h). */

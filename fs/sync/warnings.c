@@ -143,8 +143,9 @@ void warnings_advance(struct warnings *self, kv_rev revision)
     self->next = revision + 1;
 }
 
-/* Appends pointers to the paths of kind that cause a warning. */
-static void date_paths(struct warnings *self, enum host_warning_kind kind, struct buf *ret)
+/* Also removes the paths that were not found again. */
+static void date_paths(struct warnings *self, enum host_warning_kind kind, kv_rev first,
+                       kv_rev last)
 {
     HASH_TABLE_FOR_EACH(link, &self->paths[kind]) {
         struct warned_path *path = path_of(link);
@@ -155,9 +156,17 @@ static void date_paths(struct warnings *self, enum host_warning_kind kind, struc
         }
         if (path->state == PATH_NEW) {
             path->state = PATH_DATED;
-            path->first = self->first;
-            path->last = self->last;
+            path->first = first;
+            path->last = last;
         }
+    }
+}
+
+/* Appends pointers to the paths of kind that cause a warning. */
+static void collect_dated(const struct warnings *self, enum host_warning_kind kind, struct buf *ret)
+{
+    HASH_TABLE_FOR_EACH(link, &self->paths[kind]) {
+        struct warned_path *path = path_of(link);
         if (path->state == PATH_DATED)
             buf_append(ret, bytes_of(&path, sizeof(struct warned_path *)));
     }
@@ -206,17 +215,14 @@ static bool list_newest(struct host_warnings *list, enum host_warning_kind kind,
 }
 
 /* The kinds take turns, so the newest warning of each comes before any older one. */
-void warnings_conclude(struct warnings *self)
+static void make_list(struct warnings *self)
 {
     struct buf dated[HOST_WARNING_KINDS] = {0};
     struct backlog backlogs[HOST_WARNING_KINDS];
-    if (!self->is_stale)
-        return;
-    self->is_stale = false;
     self->list.size = 0;
     for (enum host_warning_kind kind = 0; kind < HOST_WARNING_KINDS; kind++) {
         struct backlog *backlog = &backlogs[kind];
-        date_paths(self, kind, &dated[kind]);
+        collect_dated(self, kind, &dated[kind]);
         *backlog = (struct backlog){(struct warned_path **)dated[kind].data,
                                     dated[kind].size / sizeof(struct warned_path *)};
         if (backlog->count)
@@ -230,6 +236,23 @@ void warnings_conclude(struct warnings *self)
     }
     for (enum host_warning_kind kind = 0; kind < HOST_WARNING_KINDS; kind++)
         buf_release(&dated[kind]);
+}
+
+void warnings_set_edited(struct warnings *self, const struct buf *paths)
+{
+    warnings_set(self, HOST_WARNING_EDITED, paths);
+    date_paths(self, HOST_WARNING_EDITED, 1, 0);
+    make_list(self);
+}
+
+void warnings_conclude(struct warnings *self)
+{
+    if (!self->is_stale)
+        return;
+    self->is_stale = false;
+    for (enum host_warning_kind kind = 0; kind < HOST_WARNING_KINDS; kind++)
+        date_paths(self, kind, self->first, self->last);
+    make_list(self);
 }
 
 void warnings_release(struct warnings *self)

@@ -3,7 +3,7 @@
  *
  * Invariants
  *   - A path keeps its revisions for as long as it is found.
- *   - Nothing is stored. What is found at a start counts as part of the last change of the files.
+ *   - It stores nothing. What is found at a start counts as part of the last change of the files.
  *   - Files that are outside the scope at a start cause no warning, because the PATHs were chosen
  *     with them in view.
  *
@@ -54,6 +54,10 @@ void warnings_note_output(struct warnings *self, const struct file_set *source,
  */
 void warnings_use_output(struct warnings *self, const struct file_set *source,
                          const struct file_set *previous);
+
+/* Replaces the paths of HOST_WARNING_EDITED, and updates list at once. They belong to no revision,
+ * so no wait prints them. */
+void warnings_set_edited(struct warnings *self, const struct buf *paths);
 
 /* Dates the new paths, and updates list. */
 void warnings_conclude(struct warnings *self);

@@ -1,6 +1,8 @@
 /* The manifest of "concordfs sync": what is accepted has only valid paths, and is stored again
- * without a loss. */
+ * without a loss. The same input serves as its list of recent edits. */
 #include "fs/sync/install_manifest.h"
+#include "fs/sync/install_state.h"
+#include "fs/sync/recent_edits.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -26,6 +28,20 @@ static void check_copy(const struct sync_manifest *manifest, const struct sync_m
     }
 }
 
+static void check_recent_edits(struct bytes payload)
+{
+    struct recent_edits edits = {0};
+    struct buf paths = {0};
+    if (recent_edits_decode(&edits, payload)) {
+        recent_edits_list(&edits, &paths);
+        recent_edits_expire(&edits, 0);
+    }
+    for (const char *path = NULL; (path = installer_next_path(&paths, path));)
+        CHECK(file_path_is_valid(bytes_of_text(path)));
+    buf_release(&paths);
+    recent_edits_release(&edits);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct sync_manifest manifest, copy;
@@ -40,5 +56,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_release(&stored);
     sync_manifest_release(&copy);
     sync_manifest_release(&manifest);
+    check_recent_edits(bytes_of(data, size));
     return 0;
 }

@@ -455,6 +455,12 @@ class Test:
         page = self.open("hosts?find=warning:")
         page.wait_for("tbody tr", "picky", "warning: added outside the PATHs", "<img src=x>")
         assert len(page.texts("tbody tr")) == 1 and not page.texts("main img")
+        self.run("put", f"/synced/in/{HTML}", "text")
+        for _ in ("installs the file", "finds the edit"):
+            subprocess.run([*once, str(folder / "out"), "in/"], check=True)
+            (folder / "out/in" / HTML).write_text("edit")
+        page.wait_for("tbody tr", "picky", f'warning: edited locally: "in/{HTML}"')
+        assert not page.texts("main img, main script")
         self.run("host", "forget", "picky")
 
     def shows_rollouts(self) -> None:

@@ -8,6 +8,7 @@
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/table.h"
+#include "cluster/command/terminal.h"
 #include "proto/base/readable.h"
 
 #define ID_DIGITS 12
@@ -135,6 +136,21 @@ static void format_table(const struct survey *survey, bool is_long, struct buf *
     table_format(&table, ret);
 }
 
+/* The other warnings reach users through the wait for their change. */
+static void format_edits(const struct survey_host *host, struct buf *ret)
+{
+    const struct report_entry *entry = host->presence.entry;
+    struct host_warning warning;
+    struct buf text = {0};
+    if (!entry || !host_warnings_find(&entry->report.warnings, HOST_WARNING_EDITED, &warning))
+        return;
+    buf_append_format(&text, "warning: %s: ", host->record.name);
+    host_warning_format(&warning, &text);
+    terminal_escape(buf_bytes(&text), TERMINAL_NAME, ret);
+    buf_append_u8(ret, '\n');
+    buf_release(&text);
+}
+
 static void print_hosts(const struct survey *survey, const struct host_list_options *options)
 {
     struct buf text = {0}, warnings = {0};
@@ -142,6 +158,8 @@ static void print_hosts(const struct survey *survey, const struct host_list_opti
         pack_format(fleet_json_hosts(survey), PACK_LINE, &text);
     } else {
         format_table(survey, options->is_long, &text);
+        for (size_t i = 0; i < survey->host_count; i++)
+            format_edits(&survey->hosts[i], &warnings);
         survey_format_silent_members(survey, &warnings);
     }
     (void)fwrite(text.data, 1, text.size, stdout);

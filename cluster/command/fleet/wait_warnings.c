@@ -39,10 +39,12 @@ static void keep(struct wait_warnings *warnings, const struct fleet_host *host,
 }
 
 /* A warning counts once the host has a result, because --on-change may still correct the modes. The
- * standing warning of a host that has gone is no longer news. */
+ * standing warning of a host that has gone is no longer news. No change causes an edit. */
 static bool concerns(const struct host_warning *warning, const struct survey_host *host,
                      kv_rev revision)
 {
+    if (warning->kind == HOST_WARNING_EDITED)
+        return false;
     if (warning->last == HOST_WARNING_STANDING)
         return host->presence.is_connected || host->presence.is_one_shot;
     const struct wanted_change change = {.cluster_id = host->prefix->judged.wanted.cluster_id,

@@ -209,6 +209,45 @@ static void metrics_have_a_bounded_number_of_groups(void **state)
     report_table_release(&table);
 }
 
+static void an_edited_host_counts_once(void **state)
+{
+    static struct kv_status status = {.cluster_id = CLUSTER, .member_id = 1};
+    static const struct {
+        const char *id;
+        bool is_connected, is_one_shot;
+        int64_t seen_ms;
+        int count;
+    } hosts[] = {{"connected", true, false, NOW_MS, 1},
+                 {"stopped", false, false, NOW_MS, 0},
+                 {"once", false, true, NOW_MS - 1000, 1},
+                 {"moved", false, true, NOW_MS - 1000, 0},
+                 {"gone", false, true, NOW_MS - REPORT_METRICS_ONE_SHOT_MS, 0}};
+    struct report_table table;
+    struct buf text = {0};
+    (void)state;
+    report_table_init(&table, 7);
+    for (size_t i = 0; i < ARRAY_COUNT(hosts); i++) {
+        struct report_entry *entry = add(&table, 1, hosts[i].id, hosts[i].seen_ms);
+        (void)snprintf(entry->group, sizeof entry->group, "%s", hosts[i].id);
+        entry->is_connected = hosts[i].is_connected;
+        entry->report.is_one_shot = hosts[i].is_one_shot;
+        host_warnings_add(&entry->report.warnings,
+                          &(struct host_warning){.kind = HOST_WARNING_EDITED});
+    }
+    add(&table, 2, "moved", NOW_MS);
+    report_metrics_write(&(struct report_metrics){0}, &table, &(struct rollout_overview){0},
+                         &status, NOW_MS, &text);
+    buf_append_u8(&text, 0);
+    for (size_t i = 0; i < ARRAY_COUNT(hosts); i++) {
+        char line[64];
+        (void)snprintf(line, sizeof line, "hosts_edited{group=\"%s\"} %d\n", hosts[i].id,
+                       hosts[i].count);
+        assert_non_null(strstr((const char *)text.data, line));
+    }
+    buf_release(&text);
+    report_table_release(&table);
+}
+
 static void a_held_host_is_not_late(void **state)
 {
     static struct kv_status status = {.cluster_id = CLUSTER, .member_id = 1, .revision = 11};
@@ -260,6 +299,7 @@ int main(void)
         cmocka_unit_test(standings_follow_reports),
         cmocka_unit_test(the_newest_stream_counts),
         cmocka_unit_test(reports_on_two_streams_are_a_clone),
+        cmocka_unit_test(an_edited_host_counts_once),
         cmocka_unit_test(a_held_host_is_not_late),
         cmocka_unit_test(metrics_have_a_bounded_number_of_groups),
     };

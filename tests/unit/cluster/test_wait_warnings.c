@@ -96,6 +96,7 @@ static void only_those_of_the_change_count(void **state)
     warn(0, HOST_WARNING_OUTSIDE, "new", 6, REVISION);
     warn(0, HOST_WARNING_OUTSIDE, "old", 3, 4);
     warn(1, HOST_WARNING_EXPOSED, "local", REVISION + 1, REVISION);
+    warn(1, HOST_WARNING_EDITED, "edited", 1, REVISION);
     warn(2, HOST_WARNING_UNREADABLE, "reloading", REVISION, REVISION);
     entries[2].report.hook = (struct hook_status){HOOK_SUCCEEDED, 5, 5, .is_running = true};
     assert_int_equal(format(REVISION), 1);
@@ -116,7 +117,7 @@ static void the_longest_warnings_of_four_kinds_fit(void **state)
     for (size_t i = 0; i + 3 < sizeof path; i += 2)
         memcpy(path + i, "ä", 3);
     assert_true(warn(0, HOST_WARNING_INVITATION, "", 0, HOST_WARNING_STANDING));
-    for (enum host_warning_kind kind = HOST_WARNING_EXPOSED; kind < HOST_WARNING_KINDS; kind++)
+    for (enum host_warning_kind kind = HOST_WARNING_EXPOSED; kind <= HOST_WARNING_OPENED; kind++)
         assert_true(warn(0, kind, path, KV_PIN_BASE - 1, KV_PIN_BASE - 1));
     assert_false(warn(0, HOST_WARNING_OUTSIDE, path, 1, 1));
     entries[0].report.revision = KV_PIN_BASE - 1;
