@@ -149,6 +149,8 @@ struct socket_request {
         struct history_query query;
         struct history_change change;
     };
+    struct bytes
+        command; /* of STATUS: the SocketCommand that is about to change something, or empty */
     struct bytes subject;               /* of a range of pieces or locks: their file's key. Only publishers send it */
 };
 

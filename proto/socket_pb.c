@@ -68,7 +68,7 @@ static Kv__SocketMount *mount_build(struct arena *arena, const struct socket_mou
 
 void socket_request_encode(const struct socket_request *request, struct buf *ret)
 {
-    static Kv__SocketStatus status = KV__SOCKET_STATUS__INIT;
+    Kv__SocketStatus status = KV__SOCKET_STATUS__INIT;
     static Kv__SocketStop stop = KV__SOCKET_STOP__INIT;
     struct scratch scratch;
     struct arena *arena = scratch_init(&scratch);
@@ -93,6 +93,7 @@ void socket_request_encode(const struct socket_request *request, struct buf *ret
         break;
     case SOCKET_STATUS:
         message.request_case = KV__SOCKET_REQUEST__REQUEST_STATUS;
+        status.command = binary(request->command);
         message.status = &status;
         break;
     case SOCKET_STOP:
@@ -224,6 +225,8 @@ static enum err_code socket_kind_decode(struct decoder *decoder, uint32_t number
         return txn_decode(decoder, from, 1, &ret->txn);
     case SOCKET_COMPACT: return compact_decode(decoder, from, &ret->compact);
     case SOCKET_STATUS:
+        ret->command = wire_find_bytes(from, 1);
+        return ERR_OK;
     case SOCKET_STOP: return ERR_OK;
     case SOCKET_MOUNT: return mount_decode(decoder, from, &ret->mount);
     case SOCKET_LEASE: return socket_lease_decode(decoder, from, ret);

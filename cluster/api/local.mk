@@ -3,6 +3,7 @@ libcluster_a_SOURCES += \
 	cluster/api/api.h \
 	cluster/api/membership_call.c cluster/api/membership_call.h \
 	cluster/api/request_info.c cluster/api/request_info.h \
+	cluster/api/audit_call.c cluster/api/audit_call.h \
 	cluster/api/auth_pb.c \
 	cluster/api/cluster_pb.c \
 	cluster/api/lock_contender.c cluster/api/lock_contender.h \

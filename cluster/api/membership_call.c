@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/api/audit_call.h"
+#include "cluster/audit/audit_request.h"
 #include "proto/base/mem.h"
 
 /* etcd's errors for the refusals of the leader. The first row that matches the code and the kind of
@@ -41,6 +43,7 @@ static void on_done(struct node_ask *ask, enum err_code code)
 {
     struct membership_call *change = container_of(ask, struct membership_call, ask);
     struct api *api = change->api;
+    audit_finish(&api->audit, change->audit_line, code);
     if (change->call) {
         *rpc_user(change->call) = NULL;
         if (code == ERR_OK)
@@ -58,6 +61,9 @@ void membership_call_begin(struct rpc_call *call, const struct node_ask *ask,
     struct membership_call *change = mem_xalloc(sizeof *change);
     *change = (struct membership_call){
         .call = call, .api = rpc_context(call), .answer = answer, .ask = *ask};
+    struct buf command = {0};
+    audit_describe_ask(ask, node_membership(change->api->node), &command);
+    change->audit_line = audit_call_format(call, &command);
     change->ask.done = on_done;
     *rpc_user(call) = change;
     node_ask(change->api->node, &change->ask);

@@ -10,6 +10,7 @@ struct membership_call {
     struct rpc_call *call; /* NULL: the client has ended it */
     struct api *api;
     struct node_ask ask;
+    char *audit_line;
     void (*answer)(struct membership_call *change); /* after success, while there is a client */
 };
 

@@ -7,6 +7,7 @@
  * Only the receiver knows whether the backup was stored. It reports that with a second call. */
 #include <stdlib.h>
 
+#include "cluster/api/audit_call.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "cluster/member/backup/backups.h"
@@ -56,11 +57,17 @@ static void on_failed(struct backup_receiver *receiver, const struct err *err)
 static void start(struct sending *sending)
 {
     struct err err = {0};
+    struct buf command = {0};
     if (backup_open(node_backups(sending->api->node), &sending->receiver, rpc_peer(sending->call),
-                    &sending->backup, &err) == ERR_OK)
-        backup_next(sending->backup);
-    else
+                    &sending->backup, &err) != ERR_OK) {
         on_failed(&sending->receiver, &err);
+        return;
+    }
+    /* A backup changes nothing, but it has every secret. */
+    audit_add_text(&command, "snapshot");
+    audit_add_text(&command, "save");
+    audit_finish(&sending->api->audit, audit_call_format(sending->call, &command), ERR_OK);
+    backup_next(sending->backup);
 }
 
 static void on_current(struct kv_request *request, enum err_code code)

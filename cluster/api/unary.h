@@ -35,6 +35,7 @@ struct unary {
     const struct kv_range *unread; /* see defer_denied_range; in arena */
     /* the request was refused for outdated credentials; it is repeated at most once */
     bool was_old;
+    char *audit_line;      /* while the kv has an administrative request */
     struct worker_job job; /* see unary_work */
     void (*work)(struct unary *unary), (*worked)(struct unary *unary);
     struct access *works_for; /* while job is in flight */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/command/audit_command.h"
 #include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/check.h"
@@ -134,8 +135,11 @@ int cmd_execute(const struct command *command, int argc, char **argv)
     if (command->defaults)
         memcpy(state, command->defaults, command->state_size);
     int status = (command->parse ? command->parse : options_parse)(state, &line, argc, argv);
-    if (status == CMD_OK)
+    if (status == CMD_OK) {
+        audit_command_begin(&line);
         status = command->run(state, &line);
+        audit_command_end();
+    }
     arena_release(&line.arena);
     free(state);
     return status == CMD_HELPED ? cmd_finish(command->name, CMD_OK) : status;

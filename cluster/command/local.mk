@@ -1,6 +1,7 @@
 # command: command line
 libcluster_a_SOURCES += \
 	cluster/command/rpc_command_pb.c cluster/command/rpc_command_pb.h \
+	cluster/command/audit_command.c cluster/command/audit_command.h \
 	cluster/command/backup_file.c cluster/command/backup_file.h \
 	cluster/command/backup_place.c cluster/command/backup_place.h \
 	cluster/command/backup_save_pb.c cluster/command/backup_save.h \

@@ -48,9 +48,10 @@ void rpc_on_output(struct rpc *rpc, void (*output)(void *owner), void *owner)
     rpc->owner = owner;
 }
 
-void rpc_trust(struct rpc *rpc)
+void rpc_set_process(struct rpc *rpc, const struct rpc_process *process)
 {
-    rpc->is_trusted = true;
+    rpc->process = *process;
+    rpc->is_local = true;
 }
 
 void rpc_set_certificate(struct rpc *rpc, struct bytes name)

@@ -31,6 +31,8 @@
 #ifndef CLUSTER_RPC_H
 #define CLUSTER_RPC_H
 
+#include <sys/types.h>
+
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 #include "proto/base/limits.h"
@@ -97,6 +99,13 @@ struct rpc_traffic {
     uint64_t received_bytes, sent_bytes;
 };
 
+/* A client of the local socket, as the kernel names it. */
+struct rpc_process {
+    pid_t pid; /* 0: it is outside of our namespace */
+    uid_t uid;
+    bool is_trusted; /* see rpc_is_trusted */
+};
+
 /* What the connection's owner provides. */
 struct rpc_host {
     /* The method of that path; NULL: it is not known, and the client hears UNIMPLEMENTED. */
@@ -148,9 +157,8 @@ int64_t rpc_due_ms(const struct rpc *rpc);
 /* Has output called whenever there is something new to send, also inside rpc_send and
  * rpc_finish. */
 void rpc_on_output(struct rpc *rpc, void (*output)(void *owner), void *owner);
-/* Marks the client as root or the member's own user on this host (rpc_is_trusted). Call it before
- * anything is received. */
-void rpc_trust(struct rpc *rpc);
+/* Marks the client as a process of this host; copied. Call it before anything is received. */
+void rpc_set_process(struct rpc *rpc, const struct rpc_process *process);
 /* The common name of its client's certificate, which was checked; copied. Before anything is
  * received. */
 void rpc_set_certificate(struct rpc *rpc, struct bytes name);
@@ -176,6 +184,8 @@ const char *rpc_peer(const struct rpc_call *call);
 /* Returns true if the client came through the local socket, and is root or the member's own user.
  * It needs no name and no password, and the system range is open to it. */
 bool rpc_is_trusted(const struct rpc_call *call);
+/* Returns NULL for a client on the network. */
+const struct rpc_process *rpc_process(const struct rpc_call *call);
 /* Empty: the client has none. */
 struct bytes rpc_certificate(const struct rpc_call *call);
 /* Lifts the limits of unauthenticated clients for the call's connection. The client must wait for a

@@ -251,7 +251,12 @@ const char *rpc_peer(const struct rpc_call *call)
 }
 bool rpc_is_trusted(const struct rpc_call *call)
 {
-    return call->rpc->is_trusted;
+    return call->rpc->process.is_trusted;
+}
+
+const struct rpc_process *rpc_process(const struct rpc_call *call)
+{
+    return call->rpc->is_local ? &call->rpc->process : NULL;
 }
 struct bytes rpc_certificate(const struct rpc_call *call)
 {
@@ -299,7 +304,7 @@ bool rpc_reserve(struct rpc_call *call, size_t size)
 {
     const struct rpc *rpc = call->rpc;
     if (budget_has_room(&rpc->share, size) ||
-        (rpc->is_trusted && rpc->share.used + size <= TRUSTED_SHARE_MIN))
+        (rpc->process.is_trusted && rpc->share.used + size <= TRUSTED_SHARE_MIN))
         return true;
     rpc_finish(call, GRPC_UNAVAILABLE, "etcdserver: too much memory is used for responses");
     return false;

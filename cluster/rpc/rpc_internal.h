@@ -113,6 +113,7 @@ struct rpc_http1;
 struct rpc {
     struct rpc_host host;
     char *peer;
+    struct rpc_process process; /* zeros unless is_local */
     struct buf certificate;
     void (*output)(void *owner);
     void (*evict)(void *owner);
@@ -132,7 +133,7 @@ struct rpc {
     bool is_broken;                      /* nothing is received any more */
     bool is_shut_down;
     bool is_authenticated; /* or it need not be */
-    bool is_trusted;
+    bool is_local;
 
     size_t preface_size; /* matched so far, while the protocol is unknown */
     struct nghttp2_session *session;

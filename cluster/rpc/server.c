@@ -188,10 +188,11 @@ static void add_unauthenticated(struct rpc_server *server, struct client *client
 }
 
 bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream,
-                       bool is_trusted, struct net_handler *ret_handler)
+                       const struct rpc_process *process, struct net_handler *ret_handler)
 {
     static const struct net_events events = {
         .read = on_read, .drained = on_drained, .closed = on_closed};
+    bool is_trusted = process && process->is_trusted;
     size_t limit = RPC_CONNECTIONS_MAX +
                    (server->options.host.requires_authentication ? RPC_UNAUTHENTICATED_MAX : 0);
     bool is_full = is_trusted ? server->trusted_count >= RPC_TRUSTED_MAX
@@ -204,8 +205,8 @@ bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_st
     client->net = net;
     client->stream = stream;
     client->rpc = rpc_new(&server->options.host, net_address(net, stream), now_ms);
-    if (is_trusted)
-        rpc_trust(client->rpc);
+    if (process)
+        rpc_set_process(client->rpc, process);
     rpc_on_output(client->rpc, on_output, client);
     client->is_trusted = is_trusted;
     client->budget = is_trusted ? server->options.budgets.reserve : server->options.budgets.clients;
@@ -225,7 +226,7 @@ bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_st
 static bool on_accepted(void *context, struct net_stream *stream, struct net_handler *ret_handler)
 {
     struct rpc_server *server = context;
-    if (!rpc_server_accept(server, server->options.net, stream, false, ret_handler))
+    if (!rpc_server_accept(server, server->options.net, stream, NULL, ret_handler))
         return false;
     if (server->options.certificate) {
         struct client *client = ret_handler->context;

@@ -46,9 +46,9 @@ struct rpc_server_options {
 enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_options *options,
                               struct err *err) MUST_USE;
 /* Takes a stream that did not come through the server's listeners, such as one of the local socket.
- * The result and ret_handler are as in net_acceptor.accepted. is_trusted: see rpc_is_trusted. */
+ * The result and ret_handler are as in net_acceptor.accepted. process: the client, if it is local. */
 bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream,
-                       bool is_trusted, struct net_handler *ret_handler);
+                       const struct rpc_process *process, struct net_handler *ret_handler);
 /* While a server starts, it does not complete the handshake of HTTP/2. A gRPC client then sends its
  * calls to other servers, or keeps them until this one has started; after a refusal it would pause
  * first. Clients that call without waiting, and probes over HTTP/1.1, are served as usual. */

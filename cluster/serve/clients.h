@@ -11,6 +11,7 @@
 
 #include <stdbool.h>
 
+#include "cluster/audit/audit.h"
 #include "cluster/platform/settler.h"
 #include "cluster/rpc/budget.h"
 #include "cluster/start/start.h"
@@ -46,6 +47,7 @@ struct clients_options {
     void (*want_flush)(void *context); /* has clients_flush called at the end of this turn */
     /* Logs a line, such as that a client's certificate was refused. */
     void (*say)(void *context, const char *line);
+    struct audit_log audit; /* for administrative calls */
     /* a warning for both the log and the user who waits for the start */
     void (*announce)(void *context, const char *line);
     /* The response to a client's change waits until programs on this host see the change. is_told

@@ -198,6 +198,12 @@ static void socket_http(void *context, int fd, struct bytes first, bool is_privi
         close(fd);
 }
 
+static struct audit_log audit_log_of(struct member *member)
+{
+    return (struct audit_log){
+        .say = loop_say, .context = member, .host = member->folder.identity.name};
+}
+
 static enum err_code open_socket(struct member *member, struct err *err)
 {
     member->socket_path = datadir_route(&member->folder, "sock");
@@ -205,6 +211,7 @@ static enum err_code open_socket(struct member *member, struct err *err)
         .path = member->socket_path,
         .data_path = member->folder.path,
         .kv = node_kv(member->node),
+        .audit = audit_log_of(member),
         .context = member,
         .stop = socket_stop,
         .mount = socket_mount,
@@ -272,6 +279,7 @@ static enum err_code open_clients(struct member *member, struct err *err)
         .budgets = member->budgets,
         .want_flush = loop_want_flush,
         .say = say_warning,
+        .audit = audit_log_of(member),
         .announce = opening_announce,
         .is_told = client_is_told,
         .settle = client_settle,

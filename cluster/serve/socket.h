@@ -23,6 +23,8 @@
  *     closed after the answers before it.
  *   - A write is answered after options.settle said so: a command's exit means that a watcher on this
  *     host has been told.
+ *   - The command that a privileged peer announces is logged before its next request starts. On a
+ *     connection without one, the requests of audit_describe_request are logged when they end.
  *   - A peer that goes away cancels what it asked for.
  *
  * Loop thread alone.
@@ -30,6 +32,7 @@
 #ifndef CLUSTER_SOCKET_H
 #define CLUSTER_SOCKET_H
 
+#include "cluster/audit/audit.h"
 #include "cluster/rpc/budget.h"
 #include "proto/kv_pb.h"
 #include "proto/status_report.h"
@@ -52,6 +55,7 @@ struct socket_options {
     const char *data_path;      /* the data folder that the status names; borrowed until closed; may be NULL */
     struct budgets budgets;     /* borrowed until closed */
     struct kv *kv;              /* borrowed until closed */
+    struct audit_log audit;     /* for administrative commands */
     void *context;              /* of the calls below, each on the loop thread */
     bool may_lack_proc;         /* without /proc, path itself is the address, and has to be short */
     /* Not NULL: the error for all requests but reads, status, stop and those for the mount. */

@@ -92,6 +92,7 @@ static void open_socket(struct client_core *self)
     options.path = path;
     options.budgets = event_loop_budgets(self->events);
     options.kv = mirror_kv(self->host.shown);
+    options.audit = (struct audit_log){.say = say, .context = self};
     options.context = self->context;
     if (socket_open(&self->socket, event_loop_uv(self->events), &options, &err) != ERR_OK)
         say(self, LOG_LEVEL_WARNING, err.text);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster/command/audit_command.h"
 #include "cluster/command/pager.h"
 #include "cluster/command/publisher_join.h"
 #include "cluster/command/style.h"
@@ -94,10 +95,14 @@ static enum err_code locate(struct invocation *invocation, const char *path, str
 {
     location_release(&invocation->location);
     client_close(&invocation->client);
-    if (!invocation->data && !invocation->join)
-        return location_of_path(path ? path : ".", &invocation->location, err);
-    location_of_key(bytes_of_text(path ? path : "/"), &invocation->location);
-    return ERR_OK;
+    enum err_code code = ERR_OK;
+    if (invocation->data || invocation->join)
+        location_of_key(bytes_of_text(path ? path : "/"), &invocation->location);
+    else
+        code = location_of_path(path ? path : ".", &invocation->location, err);
+    if (code == ERR_OK)
+        audit_command_resolve(path, invocation->location.scope.key);
+    return code;
 }
 
 static bool try_path(struct invocation *invocation, const char *path)

@@ -57,6 +57,12 @@ bool rpc_is_trusted(const struct rpc_call *call)
     return call->is_trusted;
 }
 
+const struct rpc_process *rpc_process(const struct rpc_call *call)
+{
+    (void)call;
+    return NULL;
+}
+
 struct bytes rpc_certificate(const struct rpc_call *call)
 {
     (void)call;
