@@ -157,6 +157,9 @@ UNIT += tests/unit/cluster/test_socket
 tests_unit_cluster_test_socket_LDADD = $(CLUSTER_LDADD)
 EXTRA_DIST += tests/unit/cluster/fake_member.h
 
+UNIT += tests/unit/cluster/test_audit
+tests_unit_cluster_test_audit_LDADD = $(CLUSTER_LDADD)
+
 UNIT += tests/unit/cluster/test_commands
 tests_unit_cluster_test_commands_LDADD = $(CLUSTER_LDADD)
 

@@ -227,6 +227,7 @@ SHORT_TESTS = \
 	tests/script/completion \
 	tests/script/completion-shells \
 	tests/script/config \
+	tests/script/audit \
 	tests/script/credentials \
 	tests/script/etcd-members \
 	tests/script/etcd-mount \

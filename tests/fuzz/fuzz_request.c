@@ -1,5 +1,8 @@
 /* What a log entry or the local socket holds: any bytes are decoded or refused; what is decoded comes
  * back the same after another round, and stays within its bounds. The first byte says which decoder. */
+#include <stdlib.h>
+
+#include "cluster/audit/audit.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/kv_pb.h"
@@ -23,6 +26,18 @@ static void check_entry(struct bytes from)
     arena_release(&arena);
 }
 
+/* The log would show the line as it is, so it has no control character. */
+static void check_command(struct bytes command)
+{
+    char room[5];
+    char *line = audit_format(&(struct audit_log){0},
+                              &(struct audit_user){.name = command, .address = "a"}, command);
+    CHECK(strlen(line) <= AUDIT_LINE_MAX);
+    for (struct bytes rest = bytes_of_text(line); rest.size;)
+        CHECK(log_take_character(&rest, room).data != (const uint8_t *)room);
+    free(line);
+}
+
 static void check_socket_request(struct bytes from)
 {
     struct arena arena = {0};
@@ -33,6 +48,7 @@ static void check_socket_request(struct bytes from)
         socket_request_encode(&request, &buf);
         CHECK(socket_request_decode(bytes_skip(buf_bytes(&buf), 4), &arena, &request, &err) ==
               ERR_OK);
+        check_command(request.command);
         if (request.kind == SOCKET_TXN && kv_validate_txn(&request.txn, &err) == ERR_OK)
             CHECK(request.txn.success_count <= TXN_OPS_MAX);
         buf_release(&buf);
