@@ -115,6 +115,8 @@ struct status_row {
     X(CERTIFICATE,     "certificate",      TEXT,   WARNING)                                        \
     X(EXPIRY,          "expiry",           TEXT,   WARNING, .array = "expiry")                     \
     X(LOCKED_OUT,      "locked out",       TEXT,   WARNING)                                        \
+    X(PAUSED,          "paused",           TEXT,   WARNING, .array = "pauses", .title = "paused: ", \
+      .advice = "Pipelines cannot change it until \"concordfs rollout resume\".")                   \
     /* A server of etcd's API, and a mounted backup. */                                            \
     X(ENDPOINT,        "endpoint",         TEXT,   INFO)                                           \
     X(ETCD_VERSION,    "etcd version",     TEXT,   INFO)                                           \

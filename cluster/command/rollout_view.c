@@ -50,15 +50,43 @@ const struct bytes *rollout_list_find(const struct rollout_list *list, struct by
     return NULL;
 }
 
+enum err_code pause_list_read(struct client *client, bool serializable, struct pause_list *list,
+                              struct err *err)
+{
+    struct kv_item item;
+    enum err_code code =
+        read_key(client, ROLLOUT_PAUSED_KEY, BYTES_EMPTY, serializable, &item, &(kv_rev){0}, err);
+    if (code)
+        return code;
+    buf_assign(&list->stored, item.value);
+    list->mod_revision = item.mod_revision;
+    return ERR_OK;
+}
+
+void pause_list_release(struct pause_list *list)
+{
+    buf_release(&list->stored);
+}
+
+bool pause_list_find(const struct pause_list *list, struct bytes folder, struct rollout_pause *ret)
+{
+    return rollout_pauses_find(buf_bytes(&list->stored), folder, ret) ||
+           rollout_pauses_find_overlap(buf_bytes(&list->stored), folder, ret);
+}
+
 /* Reads the folder's mark of a change, and then its rollout record. The leader may move a change
  * from the mark into the record between the two reads; in this order, it is never missed. */
 static enum err_code read_view(struct client *client, struct bytes folder, bool serializable,
                                struct rollout_view *ret, struct err *err)
 {
-    struct kv_item changed, record;
+    struct kv_item changed, record, pauses;
     *ret = (struct rollout_view){.folder = folder, .record.state = ROLLOUT_ENDED};
     enum err_code code = read_key(client, ROLLOUT_CHANGED_PREFIX, folder, serializable, &changed,
                                   &ret->revision, err);
+    if (!code)
+        code = read_key(client, ROLLOUT_PAUSED_KEY, BYTES_EMPTY, serializable, &pauses,
+                        &(kv_rev){0}, err);
+    ret->is_paused = !code && rollout_pauses_find_overlap(pauses.value, folder, NULL);
     if (!code)
         code = read_key(client, ROLLOUT_RECORD_PREFIX, folder, serializable, &record, &(kv_rev){0},
                         err);

@@ -22,6 +22,20 @@ void rollout_list_release(struct rollout_list *list);
 /* Returns the first of the list that contains folder or lies in it, or NULL. */
 const struct bytes *rollout_list_find(const struct rollout_list *list, struct bytes folder);
 
+/* The paused folders (proto/rollout_pause.h). Zeroed memory is an empty list. */
+struct pause_list {
+    struct buf stored;
+    kv_rev mod_revision;
+};
+
+/* Replaces the contents of list. serializable is as in struct kv_range. */
+enum err_code pause_list_read(struct client *client, bool serializable, struct pause_list *list,
+                              struct err *err) MUST_USE;
+void pause_list_release(struct pause_list *list);
+/* Finds the pause of folder, or else the first one that overlaps it. ret borrows from list. */
+bool pause_list_find(const struct pause_list *list, struct bytes folder,
+                     struct rollout_pause *ret) MUST_USE;
+
 enum err_code rollout_view_read(struct client *client, struct bytes folder,
                                 struct rollout_view *ret, struct err *err) MUST_USE;
 /* As rollout_view_read, from the member's own state: it needs no leader, and may be outdated. */

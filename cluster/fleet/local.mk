@@ -17,6 +17,7 @@ libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.
 	cluster/fleet/expiry_list.c cluster/fleet/expiry_list.h \
 	cluster/fleet/invitation_use.c cluster/fleet/invitation_use.h \
 	cluster/fleet/lockout.c cluster/fleet/lockout.h \
+	cluster/fleet/pause_status.c cluster/fleet/pause_status.h \
 	cluster/fleet/departures.c cluster/fleet/departures.h \
 	cluster/fleet/ephemeral.c cluster/fleet/ephemeral.h \
 	cluster/fleet/host_protocol_pb.c cluster/fleet/host_protocol.h \

@@ -38,7 +38,9 @@ static size_t get_hosts(const struct rollout_view *view, struct sample *ret)
                                     {"admitted", progress->admitted},
                                     {"applied", progress->applied},
                                     {"failed", progress->failed},
-                                    {"not_counted", progress->excused}};
+                                    {"not_counted", progress->excused},
+                                    {"queued", progress->queued},
+                                    {"going_back", view->record.way_back.left}};
     memcpy(ret, counts, sizeof counts);
     return ARRAY_COUNT(counts);
 }
@@ -117,24 +119,48 @@ static void append_folder(struct bytes folder, struct buf *ret)
     }
 }
 
+/* Returns the labels of a sample, in space. label may be NULL. */
+static const char *labels_of(struct bytes folder, const char *label, const char *value,
+                             struct buf *space)
+{
+    buf_assign(space, BYTES_LITERAL("folder=\""));
+    append_folder(folder, space);
+    if (label)
+        buf_append_format(space, "\",%s=\"%s", label, value);
+    buf_append(space, bytes_of("\"", sizeof "\"")); /* with its NUL */
+    return (const char *)space->data;
+}
+
 static void write_folder(const struct metric *metric, const struct rollout_view *view,
                          struct buf *ret)
 {
-    struct sample samples[VALUES_MAX];
+    struct sample samples[VALUES_MAX] = {0};
     struct buf labels = {0};
-    for (size_t i = 0, count = metric->get(view, samples); i < count; i++) {
-        buf_assign(&labels, BYTES_LITERAL("folder=\""));
-        append_folder(view->folder, &labels);
-        if (metric->label)
-            buf_append_format(&labels, "\",%s=\"%s", metric->label, samples[i].kind);
-        buf_append(&labels, bytes_of("\"", sizeof "\"")); /* with its NUL */
-        metrics_text_sample(ret, metric->name, (const char *)labels.data, samples[i].value);
+    for (size_t i = 0, count = metric->get(view, samples); i < count; i++)
+        metrics_text_sample(ret, metric->name,
+                            labels_of(view->folder, metric->label, samples[i].kind, &labels),
+                            samples[i].value);
+    buf_release(&labels);
+}
+
+static void write_pauses(struct bytes list, struct buf *ret)
+{
+    static const char name[] = "concordfs_rollout_paused_timestamp_seconds";
+    struct cursor cursor = cursor_of(list);
+    struct buf labels = {0};
+    if (list.size)
+        metrics_text_header(ret, name, METRIC_GAUGE, "When the folder was paused.");
+    for (struct rollout_pause pause; rollout_pauses_next(&cursor, &pause);) {
+        kv_time seconds = pause.since / NS_PER_S;
+        metrics_text_sample(ret, name, labels_of(pause.folder, NULL, NULL, &labels),
+                            (double)seconds);
     }
     buf_release(&labels);
 }
 
 void rollout_metrics_write(const struct rollout_overview *overview, struct buf *ret)
 {
+    write_pauses(overview->pauses, ret);
     for (size_t i = 0; i < ARRAY_COUNT(metrics) && overview->count; i++) {
         metrics_text_header(ret, metrics[i].name, metrics[i].type, metrics[i].help);
         for (size_t k = 0; k < overview->count; k++)

@@ -1,4 +1,4 @@
-/* The metrics of the folders that have a policy, or have had one lately. Pure. */
+/* The metrics of the folders that have a policy, have had one lately, or are paused. Pure. */
 #ifndef CLUSTER_FLEET_ROLLOUT_METRICS_H
 #define CLUSTER_FLEET_ROLLOUT_METRICS_H
 

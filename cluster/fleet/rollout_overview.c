@@ -33,7 +33,12 @@ bool rollout_view_decode(const struct kv_item *record, const struct kv_item *cha
 
 enum rollout_phase rollout_view_phase(const struct rollout_view *view)
 {
-    return rollout_phase_of(&view->record, view->waiting_last != 0);
+    enum rollout_phase phase = rollout_phase_of(&view->record, view->waiting_last != 0);
+    if (phase == ROLLOUT_PHASE_PENDING && rollout_is_going_back(&view->record))
+        return ROLLOUT_PHASE_GOING_BACK;
+    /* The record shows a pause only while an attempt runs. */
+    bool is_idle = phase == ROLLOUT_PHASE_PENDING || phase == ROLLOUT_PHASE_ENDED;
+    return is_idle && view->is_paused ? ROLLOUT_PHASE_PAUSED : phase;
 }
 
 kv_rev rollout_view_base(const struct rollout_view *view)
@@ -65,6 +70,8 @@ void rollout_overview_set(struct rollout_overview *overview, const struct kv_ite
     struct arena *arena = &overview->arena;
     rollout_overview_release(overview);
     overview->views = ARENA_NEW_ARRAY(arena, struct rollout_view, count);
+    overview->pauses =
+        arena_copy(arena, find_item(items, count, ROLLOUT_PAUSED_KEY, BYTES_EMPTY).value);
     for (size_t i = 0; i < count; i++) {
         if (!bytes_starts_with(items[i].key, records))
             continue;
@@ -72,7 +79,9 @@ void rollout_overview_set(struct rollout_overview *overview, const struct kv_ite
         struct kv_item changed = find_item(items, i, ROLLOUT_CHANGED_PREFIX, folder);
         struct kv_item admitted = find_item(items, i, ROLLOUT_ADMITTED_PREFIX, folder);
         struct rollout_view *view = &overview->views[overview->count];
-        *view = (struct rollout_view){.folder = folder};
+        *view = (struct rollout_view){
+            .folder = folder,
+            .is_paused = rollout_pauses_find_overlap(overview->pauses, folder, NULL)};
         if (!rollout_admitted_decode(arena_copy(arena, admitted.value), &view->admitted))
             view->admitted = (struct rollout_admitted){0};
         overview->count += rollout_view_decode(&items[i], &changed, view);
@@ -83,6 +92,15 @@ void rollout_overview_release(struct rollout_overview *overview)
 {
     arena_release(&overview->arena);
     *overview = (struct rollout_overview){0};
+}
+
+const struct rollout_view *rollout_overview_find(const struct rollout_overview *overview,
+                                                 struct bytes folder)
+{
+    for (size_t i = 0; i < overview->count; i++)
+        if (bytes_equal(overview->views[i].folder, folder))
+            return &overview->views[i];
+    return NULL;
 }
 
 const struct rollout_view *rollout_overview_policy(const struct rollout_overview *overview,
@@ -115,7 +133,8 @@ const struct rollout_view *rollout_overview_holder(const struct rollout_overview
             base = view->ignored_first - 1;
         if (!base || revision <= base || !rollout_overlaps(view->folder, prefix))
             continue;
-        bool is_admitted = view->admitted.target == view->record.target &&
+        bool is_admitted = !rollout_is_going_back(&view->record) &&
+                           view->admitted.target == view->record.target &&
                            rollout_admitted_find(&view->admitted, rollout_host_number(id));
         if (!is_admitted || (view->waiting_first && revision >= view->waiting_first))
             return view;

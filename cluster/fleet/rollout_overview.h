@@ -2,7 +2,7 @@
 #ifndef CLUSTER_FLEET_ROLLOUT_OVERVIEW_H
 #define CLUSTER_FLEET_ROLLOUT_OVERVIEW_H
 
-#include "proto/rollout.h"
+#include "proto/rollout_pause.h"
 
 /* One folder. */
 struct rollout_view {
@@ -13,7 +13,15 @@ struct rollout_view {
     kv_rev ignored_first;                 /* instead, if they need none (rollout_record.ignored) */
     kv_rev revision;                      /* the view has all changes up to it */
     struct rollout_admitted admitted;     /* only in an overview */
+    bool is_paused;                       /* a pause overlaps the folder */
 };
+
+/* Returns the view of a paused folder that has no record. */
+static inline struct rollout_view rollout_view_of_pause(const struct rollout_pause *pause)
+{
+    return (struct rollout_view){
+        .folder = pause->folder, .record.state = ROLLOUT_ENDED, .is_paused = true};
+}
 
 /* Fills view from the keys record/FOLDER and changed/FOLDER. changed may be zeros, and may have
  * been read before record. Returns false if the record is malformed. */
@@ -28,6 +36,7 @@ kv_rev rollout_view_base(const struct rollout_view *view);
 struct rollout_overview {
     struct rollout_view *views;
     size_t count;
+    struct bytes pauses; /* the list of rollout_pause.h */
     struct arena arena;
 };
 
@@ -36,6 +45,9 @@ struct rollout_overview {
 void rollout_overview_set(struct rollout_overview *overview, const struct kv_item *items,
                           size_t count);
 void rollout_overview_release(struct rollout_overview *overview);
+/* Returns the view of exactly this folder, or NULL. */
+const struct rollout_view *rollout_overview_find(const struct rollout_overview *overview,
+                                                 struct bytes folder);
 /* Returns a folder with a policy that concerns the hosts of prefix, or NULL. */
 const struct rollout_view *rollout_overview_policy(const struct rollout_overview *overview,
                                                    struct bytes prefix);

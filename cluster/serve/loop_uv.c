@@ -2,8 +2,10 @@
 
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "cluster/fleet/mount_record.h"
+#include "cluster/fleet/pause_status.h"
 #include "cluster/fleet/reports.h"
 #include "cluster/fleet/rollout/rollouts.h"
 #include "cluster/net/net_tls.h"
@@ -305,11 +307,20 @@ static void write_certificate_warning(const struct member *member, const struct 
     }
 }
 
+static void write_pauses(struct member *member, const struct status_writer *to)
+{
+    const struct kv_request *copy =
+        member->rollouts ? range_follower_copy(rollouts_keys(member->rollouts)) : NULL;
+    if (copy)
+        pause_status_write(&copy->result.range, to->uid == 0 || to->uid == geteuid(), to);
+}
+
 void member_write_status(struct member *member, const struct status_writer *to)
 {
     write_missing_address(member, to);
     write_certificate_warning(member, to);
     expiry_monitor_write_status(&member->expiry_monitor, to);
+    write_pauses(member, to);
 }
 
 void member_stop_now(struct member *member)

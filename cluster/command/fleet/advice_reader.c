@@ -62,6 +62,14 @@ struct survey *advice_survey(struct client *client)
     return NULL;
 }
 
+/* Returns NULL if location has no path. The caller frees the result. */
+static char *path_of(const struct location *location, struct bytes folder)
+{
+    return location && location->path
+               ? location_absolute_path(location, history_scope_of_directory(folder).key)
+               : NULL;
+}
+
 void advice_read(struct client *client, const struct location *location,
                  const struct rollout_view *view, const struct survey *survey,
                  struct rollout_advice *ret)
@@ -70,19 +78,26 @@ void advice_read(struct client *client, const struct location *location,
     if (!survey && rollout_advice_needs_hosts(view))
         survey = own = advice_survey(client);
     char *socket = client->path && !client->transport ? path_absolute(client->path) : NULL;
-    char *path =
-        location && location->path
-            ? location_absolute_path(location, history_scope_of_directory(view->folder).key)
-            : NULL;
+    char *path = path_of(location, view->folder);
+    struct pause_list pauses = {0};
+    struct rollout_pause pause;
+    bool has_pause = view->is_paused &&
+                     pause_list_read(client, true, &pauses, &(struct err){0}) == ERR_OK &&
+                     pause_list_find(&pauses, view->folder, &pause);
+    char *pause_path = has_pause ? path_of(location, pause.folder) : NULL;
     struct advice_facts facts = {.view = view,
                                  .hosts = survey ? &survey->view : NULL,
                                  .is_overwritten = is_overwritten(client, view),
                                  .path = path,
-                                 .data = socket ? dirname(socket) : NULL};
+                                 .data = socket ? dirname(socket) : NULL,
+                                 .pause = has_pause ? &pause : NULL,
+                                 .pause_path = pause_path};
     rollout_advise(&facts, ret);
     survey_free(own);
     free(socket);
     free(path);
+    free(pause_path);
+    pause_list_release(&pauses);
 }
 
 void advice_print_for_publish(struct client *client, const struct location *location)

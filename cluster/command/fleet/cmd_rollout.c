@@ -7,6 +7,7 @@
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/path_slips.h"
 #include "cluster/command/publisher_join.h"
+#include "cluster/command/fleet/pause_admin.h"
 #include "cluster/command/fleet/rollout_admin.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/fleet/policy_text.h"
@@ -18,9 +19,12 @@
 
 static const char help[] =
     "usage: concordfs rollout set DIR [--steps STEPS] [--bake TIME] [--max-failures N]\n"
+    "                                 [--max-parallel N]\n"
     "       concordfs rollout status [--join FILE] [DIR]\n"
-    "       concordfs rollout promote [--force] DIR\n"
-    "       concordfs rollout abort|restart|retry|unset DIR\n"
+    "       concordfs rollout promote [--force] [--at-once] DIR\n"
+    "       concordfs rollout abort [--at-once] DIR\n"
+    "       concordfs rollout pause DIR -m REASON\n"
+    "       concordfs rollout restart|retry|resume|unset DIR\n"
     "\n"
     "With a policy, every change of the folder DIR reaches the client mounts in steps. If hosts\n"
     "fail, they return to the confirmed files. The cluster also undoes the changes in DIR, if one\n"
@@ -28,6 +32,8 @@ static const char help[] =
     "\n"
     "  set                 give DIR a policy, or change the given parts of its policy\n"
     "  status              print the progress and the last results; without DIR, of all policies\n"
+    "  pause               stop the pipelines and rollouts of DIR, which needs no policy\n"
+    "  resume              end the pause of DIR\n"
     "  promote             skip the remaining steps: send DIR as it is to all hosts\n"
     "  abort               fail the rollout that runs, and restore the confirmed state\n"
     "  restart             if a later change waits, stop the rollout and send both from step 1\n"
@@ -38,15 +44,18 @@ static const char help[] =
     "  concordfs rollout set /cfg/nginx --steps 1,10%,100% --bake 2m\n"
     "  concordfs rollout set /cfg/app --steps canary,25% --max-failures 2%\n"
     "  concordfs rollout status\n"
+    "  concordfs rollout pause /cfg/nginx -m 'incident 4711'\n"
     "\n"
-    "Exit status: 0 done, 1 failed or refused, 2 usage, 3 DIR has no policy.\n"
+    "Exit status: 0 done, 1 failed or refused, 2 usage, 3 DIR has no policy, or is not paused.\n"
     "Manual page: concordfs-rollout(8).\n";
 
 struct rollout_command {
     struct invocation invocation;
     struct policy_options policy;
-    bool is_forced;
+    bool is_forced, is_at_once;
+    const char *reason;
     struct buf folder;
+    struct pause_list pauses;
     struct survey *survey; /* of all hosts, once a folder has needed it */
     struct err err;
 };
@@ -54,8 +63,15 @@ struct rollout_command {
 static const struct option_row options[] = {
     {OPTION_GROUP(struct rollout_command, policy, struct policy_options, policy_option_rows),
      .actions = "set"},
+    {OPTION_GROUP(struct rollout_command, policy, struct policy_options, policy_limit_rows),
+     .actions = "set"},
     {"force", 0, NULL, "also promote a failed change, or an unfinished file",
      OPTION_FLAG(struct rollout_command, is_forced), .actions = "promote", .since = 4},
+    {"at-once", 0, NULL, "change all hosts together, whatever --max-parallel says",
+     OPTION_FLAG(struct rollout_command, is_at_once), .actions = "promote abort", .since = 20},
+    {"message", 'm', "REASON", "why DIR is paused; pipelines fail with this text",
+     OPTION_CALL(struct rollout_command, reason, pause_take_reason), .actions = "pause",
+     .since = 20},
     {OPTION_JOIN(struct rollout_command, invocation.join), .actions = "status"},
     {OPTION_JSON(struct rollout_command, invocation.is_json)},
     OPTION_DATA(struct rollout_command, invocation.data,
@@ -114,6 +130,12 @@ static void read_advice(struct rollout_command *command, const struct rollout_vi
                 rollout_advice_needs_hosts(view) ? get_survey(command) : NULL, ret);
 }
 
+/* Returns the revision that a promotion sends to the hosts. */
+static kv_rev last_promoted(const struct rollout_record *after)
+{
+    return after->is_promoted ? after->target : after->confirmed;
+}
+
 /* order has led to view, or is NULL. */
 static void print_json(struct rollout_command *command, const struct rollout_view *view,
                        const struct rollout_order *order, enum pack_part part)
@@ -121,16 +143,19 @@ static void print_json(struct rollout_command *command, const struct rollout_vie
     struct invocation *invocation = &command->invocation;
     const struct roster_view *hosts = hosts_for_percentage(command, &view->record);
     struct rollout_advice advice;
+    struct rollout_pause pause;
     struct json_t *json = fleet_json_rollout(
         view, bytes_of_text(rollout_path(invocation, view->folder)), clock_wall_ns(clock_system()));
     add_files(invocation, view, view->revision, "unconfirmed", json);
     if (order && order->request == ROLLOUT_REQUEST_PROMOTE)
-        add_files(invocation, &order->before, view->record.confirmed, "promoted", json);
+        add_files(invocation, &order->before, last_promoted(&view->record), "promoted", json);
     if (order && order->request == ROLLOUT_REQUEST_RESTART)
         pack_add(json, "{sb}", "restarted", order->was_needed);
     if (hosts)
         pack_add(json, "{so}", "allowed_failures",
                  pack_unsigned(policy_allowed_failures(&view->record.policy, view->folder, hosts)));
+    bool has_pause = view->is_paused && pause_list_find(&command->pauses, view->folder, &pause);
+    pack_add(json, "{so?}", "pause", has_pause ? fleet_json_pause(&pause) : NULL);
     read_advice(command, view, &advice);
     pack_add(json, "{so}", "notes", fleet_json_advice(&advice));
     rollout_advice_release(&advice);
@@ -151,11 +176,12 @@ static void print_policy(struct invocation *invocation, const struct rollout_vie
 static void print_phase(const struct invocation *invocation, enum rollout_phase phase)
 {
     static const char *const colors[] = {
-        [ROLLOUT_PHASE_CONFIRMED] = COLOR_GREEN, [ROLLOUT_PHASE_PENDING] = COLOR_CYAN,
-        [ROLLOUT_PHASE_RUNNING] = COLOR_CYAN,    [ROLLOUT_PHASE_BAKING] = COLOR_CYAN,
-        [ROLLOUT_PHASE_NO_HOSTS] = COLOR_YELLOW, [ROLLOUT_PHASE_UNDOING] = COLOR_RED,
-        [ROLLOUT_PHASE_FAILED] = COLOR_RED,      [ROLLOUT_PHASE_BLOCKED] = COLOR_YELLOW,
-        [ROLLOUT_PHASE_UNTESTED] = COLOR_YELLOW, [ROLLOUT_PHASE_ENDED] = COLOR_NONE};
+        [ROLLOUT_PHASE_CONFIRMED] = COLOR_GREEN,   [ROLLOUT_PHASE_PENDING] = COLOR_CYAN,
+        [ROLLOUT_PHASE_RUNNING] = COLOR_CYAN,      [ROLLOUT_PHASE_BAKING] = COLOR_CYAN,
+        [ROLLOUT_PHASE_NO_HOSTS] = COLOR_YELLOW,   [ROLLOUT_PHASE_UNDOING] = COLOR_RED,
+        [ROLLOUT_PHASE_FAILED] = COLOR_RED,        [ROLLOUT_PHASE_BLOCKED] = COLOR_YELLOW,
+        [ROLLOUT_PHASE_UNTESTED] = COLOR_YELLOW,   [ROLLOUT_PHASE_PAUSED] = COLOR_YELLOW,
+        [ROLLOUT_PHASE_GOING_BACK] = COLOR_YELLOW, [ROLLOUT_PHASE_ENDED] = COLOR_NONE};
     (void)fputs("state: ", stdout);
     output_text(invocation, colors[phase], bytes_of_text(rollout_phase_name(phase)));
     putchar('\n');
@@ -224,7 +250,7 @@ static void print_order(struct invocation *invocation, const struct rollout_orde
         buf_append_u8(&text, '\n');
     }
     if (order->request == ROLLOUT_REQUEST_PROMOTE && order->was_needed) {
-        format_files(invocation, &order->before, after->confirmed, "promoted", &text);
+        format_files(invocation, &order->before, last_promoted(after), "promoted", &text);
         rollout_format_lost(before, &text);
     }
     if (order->request == ROLLOUT_REQUEST_RESTART)
@@ -236,8 +262,15 @@ static void print_order(struct invocation *invocation, const struct rollout_orde
                                                                     : "promote");
     else if (order->request == ROLLOUT_REQUEST_RETRY)
         buf_append_format(&text, "cleared the lost hosts and delays\n");
+    else if (rollout_order_only_hurries(order))
+        buf_append_format(&text, "sent the remaining hosts back\n");
     if (after->state != ROLLOUT_ENDED && (!count || rollout_view_base(&order->after)))
         rollout_format_state(&order->after, clock_wall_ns(clock_system()), &text);
+    if (after->is_promoted || rollout_is_going_back(after))
+        buf_append_format(&text,
+                          "the cluster continues in waves; \"concordfs rollout status\" shows "
+                          "them, and \"concordfs rollout %s --at-once\" skips them\n",
+                          after->is_promoted ? "promote" : "abort");
     print_text(&text);
     if (order->request == ROLLOUT_REQUEST_UNSET)
         terminal_print_line(stdout, "removed the policy of \"%s\"", invocation_path(invocation));
@@ -274,22 +307,51 @@ static int set(struct rollout_command *command)
     return CMD_OK;
 }
 
+/* count is the number of folders that have been printed. */
+static void print_view(struct rollout_command *command, const struct rollout_view *view,
+                       size_t *count)
+{
+    struct invocation *invocation = &command->invocation;
+    if ((*count)++)
+        putchar(invocation->is_json ? ',' : '\n');
+    if (invocation->is_json)
+        print_json(command, view, NULL, PACK_VALUE);
+    else
+        print_status(command, view);
+}
+
+static bool has_own_pause(const struct rollout_command *command, struct bytes folder)
+{
+    return rollout_pauses_find(buf_bytes(&command->pauses.stored), folder, NULL);
+}
+
 static enum err_code print_folder(struct rollout_command *command, struct bytes folder,
                                   size_t *count)
 {
     struct invocation *invocation = &command->invocation;
     struct rollout_view view;
     enum err_code code = rollout_view_read(&invocation->client, folder, &view, &command->err);
-    if (code || !view.mod_revision)
+    if (code || !(view.mod_revision || has_own_pause(command, folder)))
         return code;
-    if ((*count)++)
-        putchar(invocation->is_json ? ',' : '\n');
-    if (invocation->is_json)
-        print_json(command, &view, NULL, PACK_VALUE);
-    else
-        print_status(command, &view);
+    print_view(command, &view, count);
     warn_of_missing_pin(invocation, &view);
     return ERR_OK;
+}
+
+/* Prints the pauses that overlap folder, except those that print_folder shows. */
+static void print_other_pauses(struct rollout_command *command, const struct rollout_list *list,
+                               struct bytes folder, size_t *count)
+{
+    struct cursor cursor = cursor_of(buf_bytes(&command->pauses.stored));
+    for (struct rollout_pause pause; rollout_pauses_next(&cursor, &pause);) {
+        const struct bytes *policy = rollout_list_find(list, pause.folder);
+        bool is_shown = policy
+                            ? bytes_equal(*policy, pause.folder)
+                            : command->invocation.word_count && bytes_equal(folder, pause.folder);
+        struct rollout_view view = rollout_view_of_pause(&pause);
+        if (!is_shown && rollout_overlaps(pause.folder, folder))
+            print_view(command, &view, count);
+    }
 }
 
 /* A folder without a policy may still have the results of an earlier one. */
@@ -304,6 +366,7 @@ static int status(struct rollout_command *command)
         return cmd_fail_reading("rollout", code, &command->err);
     bool is_missing = invocation->word_count && !rollout_list_find(&list, folder);
     (void)fputs(invocation->is_json ? "[" : "", stdout);
+    print_other_pauses(command, &list, folder, &count);
     for (size_t i = 0; i < list.count && !code; i++)
         if (rollout_overlaps(list.folders[i], folder))
             code = print_folder(command, list.folders[i], &count);
@@ -322,10 +385,47 @@ static int status(struct rollout_command *command)
     return is_missing ? CMD_NOT_FOUND : CMD_OK;
 }
 
+/* Prints the result of "pause" or "resume". */
+static int print_pause(struct rollout_command *command, const char *text)
+{
+    struct invocation *invocation = &command->invocation;
+    struct rollout_view view;
+    if (!invocation->is_json) {
+        terminal_print_line(stdout, "%s: %s", invocation_path(invocation), text);
+        return CMD_OK;
+    }
+    enum err_code code =
+        rollout_view_read(&invocation->client, buf_bytes(&command->folder), &view, &command->err);
+    if (!code)
+        code = pause_list_read(&invocation->client, false, &command->pauses, &command->err);
+    if (code)
+        return cmd_fail_reading("rollout", code, &command->err);
+    print_json(command, &view, NULL, PACK_LINE);
+    return CMD_OK;
+}
+
+static int pause_folder(struct rollout_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    enum err_code code =
+        pause_begin(invocation, buf_bytes(&command->folder), command->reason, &command->err);
+    return code ? invocation_fail(invocation, code, &command->err)
+                : print_pause(command, "paused; pipelines cannot change it, and rollouts wait");
+}
+
+static int resume_folder(struct rollout_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    enum err_code code = pause_end(invocation, buf_bytes(&command->folder), &command->err);
+    return code ? invocation_fail(invocation, code, &command->err)
+                : print_pause(command, "resumed");
+}
+
 static int submit(struct rollout_command *command, enum rollout_request request)
 {
     struct invocation *invocation = &command->invocation;
-    struct rollout_order order = {.request = request, .may_promote = command->is_forced};
+    struct rollout_order order = {
+        .request = request, .may_promote = command->is_forced, .is_at_once = command->is_at_once};
     enum err_code code =
         rollout_submit(invocation, buf_bytes(&command->folder), &order, &command->err);
     if (code)
@@ -336,7 +436,7 @@ static int submit(struct rollout_command *command, enum rollout_request request)
         print_order(invocation, &order);
     const struct rollout_record *after = &order.after.record;
     if (request != ROLLOUT_REQUEST_ABORT || !order.was_needed ||
-        !rollout_unconfirmed_failure(after))
+        rollout_order_only_hurries(&order) || !rollout_unconfirmed_failure(after))
         return CMD_OK;
     (void)fflush(stdout);
     terminal_print_line(
@@ -355,6 +455,8 @@ static const struct action {
 } actions[] = {
     {"set", .run = set},
     {"status", .run = status},
+    {"pause", .run = pause_folder},
+    {"resume", .run = resume_folder},
     {"promote", .request = ROLLOUT_REQUEST_PROMOTE},
     {"abort", .request = ROLLOUT_REQUEST_ABORT},
     {"restart", .request = ROLLOUT_REQUEST_RESTART},
@@ -369,9 +471,12 @@ static int run(struct rollout_command *command, const struct action *action)
         return cmd_usage("rollout", "too many arguments");
     if (invocation->word_count ? !invocation->words[0][0] : action->run != status)
         return cmd_usage("rollout", "DIR is missing");
+    if (action->run == pause_folder && !(command->reason && command->reason[0]))
+        return cmd_usage("rollout", "-m REASON is missing; it tells your colleagues why their "
+                                    "pipelines fail");
     int result = invocation->word_count ? invocation_open(invocation, invocation->words[0])
                                         : invocation_open_anywhere(invocation);
-    if (result == CMD_OK && action->run == set)
+    if (result == CMD_OK && (action->run == set || action->run == pause_folder))
         result = path_slips_check_key(invocation);
     if (result != CMD_OK)
         return result;
@@ -379,6 +484,8 @@ static int run(struct rollout_command *command, const struct action *action)
     enum err_code code = client_read_level(&invocation->client, &(unsigned){0}, &command->err);
     bool reads_backup = code == ERR_READ_ONLY && action->run == status;
     if (code && !reads_backup)
+        return cmd_fail_reading("rollout", code, &command->err);
+    if ((code = pause_list_read(&invocation->client, false, &command->pauses, &command->err)))
         return cmd_fail_reading("rollout", code, &command->err);
     rollout_folder_of_scope(&invocation->location.scope, &command->folder);
     return action->run ? action->run(command) : submit(command, action->request);
@@ -391,10 +498,11 @@ static int rollout_main(void *state, struct command_line *line)
                                   : run(command, &actions[line->action]);
     survey_free(command->survey);
     buf_release(&command->folder);
+    pause_list_release(&command->pauses);
     return invocation_finish(&command->invocation, result);
 }
 
-COMMAND(rollout, CMD_GROUP_HOSTS, "set|status|abort|.. [DIR]",
+COMMAND(rollout, CMD_GROUP_HOSTS, "set|status|pause|.. [DIR]",
         "send the changes of a folder to its hosts in steps", help, options, rollout_main,
         CMD_STATE(struct rollout_command), CMD_ACTIONS(actions), CMD_OPERANDS("DIR", INT_MAX),
         .parse = invocation_parse);

@@ -164,6 +164,8 @@ static json_t *progress_of(const struct rollout_record *record, kv_time now)
     rollout_format_progress(record, now, &summary);
     json_t *json = with_rollout(json_object(), &so_far);
     pack_add(json, "{ss sI}", "waits_for", waits[progress->wait], "bake_left_seconds", left_s);
+    pack_add(json, "{sI sb}", "queued", (json_int_t)progress->queued, "promoted",
+             record->is_promoted);
     pack_add(json, "{so so so so}", "failed_hosts", text_or_null(progress->failed_hosts),
              "late_hosts", text_or_null(progress->late_hosts), "not_counted_hosts",
              text_or_null(progress->excused_hosts), "summary", pack_take(&summary));
@@ -179,10 +181,14 @@ static json_t *policy_of(const struct rollout_policy *policy)
         pack_element(steps, pack_take(&text));
     }
     policy_format(policy, &text);
-    return pack("{so sI sI sb sI so}", "steps", steps, "bake_ms", (json_int_t)policy->bake_ms,
-                "max_failures", (json_int_t)policy->max_failures, "once", policy->is_once,
-                "max_failures_percent", (json_int_t)policy->max_failures_percent, "summary",
-                pack_take(&text));
+    json_t *json =
+        pack("{so sI sI sb sI so}", "steps", steps, "bake_ms", (json_int_t)policy->bake_ms,
+             "max_failures", (json_int_t)policy->max_failures, "once", policy->is_once,
+             "max_failures_percent", (json_int_t)policy->max_failures_percent, "summary",
+             pack_take(&text));
+    pack_add(json, "{sI sI}", "max_parallel", (json_int_t)policy->max_parallel,
+             "max_parallel_percent", (json_int_t)policy->max_parallel_percent);
+    return json;
 }
 
 json_t *fleet_json_rollout(const struct rollout_view *view, struct bytes path, kv_time now)
@@ -203,7 +209,15 @@ json_t *fleet_json_rollout(const struct rollout_view *view, struct bytes path, k
     pack_add(json, "{so so so}", "results", results, "confirmed_total",
              pack_unsigned(record->confirmed_total), "failed_total",
              pack_unsigned(record->failed_total));
+    pack_add(json, "{sI}", "going_back", (json_int_t)record->way_back.left);
     return json;
+}
+
+json_t *fleet_json_pause(const struct rollout_pause *pause)
+{
+    return pack("{so so so so}", "prefix", pack_bytes(pause->folder), "author",
+                pack_bytes(pause->author), "since", pack_time_if(true, pause->since), "reason",
+                pack_bytes(pause->reason));
 }
 
 json_t *fleet_json_advice(const struct rollout_advice *advice)

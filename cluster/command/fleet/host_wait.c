@@ -110,6 +110,21 @@ static struct publish_successors *successors_for_hosts(const struct host_wait *w
     return wait->result.staged_count ? NULL : wait->options.successors;
 }
 
+/* Returns true if a host waits for a rollout with a limit, and that makes progress. */
+static bool follows_waves(struct host_wait *wait, const struct survey *survey)
+{
+    for (size_t i = 0; i < survey->host_count; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        const struct rollout_view *holder =
+            survey->verdict.hosts[i].standing == STANDING_HELD
+                ? rollout_overview_policy(&survey->rollouts, host->prefix->key)
+                : NULL;
+        if (holder && rollout_policy_has_limit(&holder->record.policy))
+            return wait_timer_observe(&wait->timer, &holder->record, deadline_now_ms());
+    }
+    return false;
+}
+
 /* The successors are read after the reports, so a confirmed host cannot have seen any of them. */
 static enum err_code poll_hosts(struct host_wait *wait, void *subject, struct round *ret)
 {
@@ -129,7 +144,7 @@ static enum err_code poll_hosts(struct host_wait *wait, void *subject, struct ro
     survey_judge(survey);
     if (survey_is_complete(survey))
         ret->state = survey->verdict.is_decided ? ROUND_DECIDED : ROUND_WAITING;
-    ret->has_progress = survey->verdict.awaits_bake;
+    ret->has_progress = follows_waves(wait, survey) || survey->verdict.awaits_bake;
     wait_format_summary(&survey->verdict.counts, &ret->line);
     return ERR_OK;
 }
@@ -140,6 +155,7 @@ static struct survey *await_hosts(struct host_wait *wait, const struct survey_op
 {
     struct survey *survey;
     extend_default_timeout(wait);
+    wait_timer_start(&wait->timer, deadline_now_ms());
     wait->code = survey_open(&survey, wait->client, wanted, &wait->err);
     survey->change.ignores_absent = ignores_absent;
     survey->verdict.guard = wait->options.guard;
@@ -240,8 +256,9 @@ static void note_advice(struct host_wait *wait, const struct rollout_view *view,
     const struct rollout_record *record = &view->record;
     struct buf situation = {0}, notes = {0};
     struct rollout_advice advice;
-    buf_append_format(&situation, "%d %d %" PRIu32 " %" PRIu32, record->state,
-                      record->progress.wait, record->progress.silent, record->losses.lost);
+    buf_append_format(&situation, "%d %d %" PRIu32 " %" PRIu32 " %d %d", record->state,
+                      record->progress.wait, record->progress.silent, record->losses.lost,
+                      view->is_paused, rollout_is_going_back(record));
     if (!replace_text(&wait->situation, &situation))
         return;
     advice_read(wait->client, wait->location, view, NULL, &advice);
@@ -263,8 +280,9 @@ static void note_progress(struct host_wait *wait, const struct staged_change *ch
     buf_append_format(&stage, "%" PRId64 " %" PRIu32 " %d", record->target, record->step, phase);
     bool is_new_stage = replace_text(&wait->stage, &stage);
     ret->has_progress = wait_timer_observe(&wait->timer, record, deadline_now_ms());
-    ret->is_logged = is_new_stage && phase != ROLLOUT_PHASE_PENDING &&
-                     record->state == ROLLOUT_RUNNING && !wait->is_json;
+    bool is_under_way = record->state == ROLLOUT_RUNNING ? phase != ROLLOUT_PHASE_PENDING
+                                                         : phase == ROLLOUT_PHASE_GOING_BACK;
+    ret->is_logged = is_new_stage && is_under_way && !wait->is_json;
     wait_format_progress(change, &ret->line);
     wait_format_folder(wait, change, &ret->line);
     if (!wait->is_json)

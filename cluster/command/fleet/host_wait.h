@@ -75,7 +75,7 @@ struct host_wait {
     /* private */
     struct rollout_overview overview;
     int64_t until_ms;
-    struct wait_timer timer; /* of the change that is awaited */
+    struct wait_timer timer; /* of the rollout that is awaited */
     struct buf notes;        /* the last ones that were printed with its progress */
     struct buf situation;    /* changes when these notes may */
     struct buf stage;        /* changes with each step of its rollout */

@@ -30,6 +30,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/publish_upload.c cluster/command/fleet/publish_upload.h \
 	cluster/command/fleet/publish_wait.c cluster/command/fleet/publish_wait.h \
 	cluster/command/fleet/pattern_slips.c cluster/command/fleet/pattern_slips.h \
+	cluster/command/fleet/pause_admin.c cluster/command/fleet/pause_admin.h \
 	cluster/command/fleet/publish_warnings.c cluster/command/fleet/publish_warnings.h \
 	cluster/command/fleet/rollout_admin.c cluster/command/fleet/rollout_admin.h \
 	cluster/command/fleet/rollout_advice.c cluster/command/fleet/rollout_advice.h \

@@ -139,16 +139,23 @@ void policy_format_time(int64_t ms, struct buf *ret)
             buf_append_format(ret, "%" PRId64 "%s", ms / units[i].ms, units[i].name);
 }
 
+static void format_amount(const char *name, uint32_t count, uint32_t percent, struct buf *ret)
+{
+    buf_append_format(ret, ", %s %" PRIu32 "%s", name, percent ? percent : count,
+                      percent ? "%" : "");
+}
+
 void policy_format(const struct rollout_policy *policy, struct buf *ret)
 {
     buf_append(ret, BYTES_LITERAL("steps "));
     policy_format_steps(policy, ret);
     buf_append(ret, BYTES_LITERAL(", bake "));
     policy_format_time(policy->bake_ms, ret);
-    buf_append_format(
-        ret, ", max failures %" PRIu32 "%s%s",
-        policy->max_failures_percent ? policy->max_failures_percent : policy->max_failures,
-        policy->max_failures_percent ? "%" : "", policy->is_once ? ", for one change" : "");
+    format_amount("max failures", policy->max_failures, policy->max_failures_percent, ret);
+    if (rollout_policy_has_limit(policy))
+        format_amount("max parallel", policy->max_parallel, policy->max_parallel_percent, ret);
+    if (policy->is_once)
+        buf_append(ret, BYTES_LITERAL(", for one change"));
 }
 
 /* Counts the connected hosts that have a part of folder. Members' own mounts, whose number is 0,
@@ -183,4 +190,11 @@ void policy_format_allowed_failures(const struct rollout_policy *policy, struct 
                       " have the change",
                       percent, policy_allowed_failures(policy, folder, hosts), count,
                       count == 1 ? "" : "s", (100 + percent - 1) / percent);
+}
+
+size_t policy_count_waves(const struct rollout_policy *policy, struct bytes folder,
+                          const struct roster_view *hosts)
+{
+    size_t count = count_connected(folder, hosts);
+    return count ? (count - 1) / rollout_wave_size(policy, count) + 1 : 0;
 }

@@ -17,7 +17,7 @@ void policy_format_step(const struct rollout_step *step, struct buf *ret);
 void policy_format_steps(const struct rollout_policy *policy, struct buf *ret);
 /* Appends an exact duration such as "1m30s". */
 void policy_format_time(int64_t ms, struct buf *ret);
-/* Appends "steps 1,10%,100%, bake 2m, max failures 0". */
+/* Appends "steps 1,10%,100%, bake 2m, max failures 0", and ", max parallel 2" if it has a limit. */
 void policy_format(const struct rollout_policy *policy, struct buf *ret);
 
 /* Returns how many hosts may fail once all connected hosts of folder have a change. */
@@ -26,5 +26,9 @@ size_t policy_allowed_failures(const struct rollout_policy *policy, struct bytes
 /* For a policy with max_failures_percent, appends that number in a sentence without a line end. */
 void policy_format_allowed_failures(const struct rollout_policy *policy, struct bytes folder,
                                     const struct roster_view *hosts, struct buf *ret);
+
+/* Returns how many waves a change needs to reach all connected hosts of folder. */
+size_t policy_count_waves(const struct rollout_policy *policy, struct bytes folder,
+                          const struct roster_view *hosts);
 
 #endif

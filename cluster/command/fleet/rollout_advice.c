@@ -1,6 +1,6 @@
 /* The advice is a list of notes, each with a reason and its remedies. The state of the rollout
- * gives at most one note. An overwritten change, lost hosts and a withdrawal can each add another,
- * which makes ADVICE_NOTES_MAX. A text is built in the buffers of struct adviser, and add_note or
+ * gives at most one note. A pause, a way back, an overwritten change, lost hosts and a withdrawal
+ * can each add another, which makes ADVICE_NOTES_MAX. A text is built in the buffers of struct adviser, and add_note or
  * add_remedy completes it and empties them. The terms are those of
  * cluster/fleet/rollout/README.md. */
 #include "cluster/command/fleet/rollout_advice.h"
@@ -60,18 +60,23 @@ static void append_data(struct adviser *self)
     terminal_shell_word(self->facts->data ? self->facts->data : "MOUNT", &self->command);
 }
 
-/* Suggests "concordfs rollout ACTION FOLDER". A path leads to its member, but a key needs
- * --data. */
-static void suggest_action(struct adviser *self, const char *action, const char *purpose)
+/* Suggests "concordfs rollout ACTION FOLDER". A path leads to its member. Without one, it names the
+ * key, which needs --data. */
+static void suggest_for_folder(struct adviser *self, const char *action, struct bytes folder,
+                               const char *path, const char *purpose)
 {
-    const char *path = self->facts->path;
-    char *key = bytes_to_text(self->facts->view->folder);
+    char *key = bytes_to_text(folder);
     buf_append_format(&self->command, "concordfs rollout %s", action);
     terminal_shell_word(path ? path : key, &self->command);
     if (!path)
         append_data(self);
     free(key);
     add_remedy(self, purpose);
+}
+
+static void suggest_action(struct adviser *self, const char *action, const char *purpose)
+{
+    suggest_for_folder(self, action, self->facts->view->folder, self->facts->path, purpose);
 }
 
 static void suggest_command(struct adviser *self, const char *words, const char *purpose)
@@ -189,6 +194,16 @@ static void explain_silence(struct adviser *self)
         suggest_promotion(self);
 }
 
+static void explain_wave(struct adviser *self)
+{
+    const struct rollout_progress *progress = &self->record->progress;
+    buf_append_format(&self->text, "hosts change in waves%s",
+                      progress->late_hosts[0] ? ", and the next one waits for these: " : "");
+    add_note(self, "wave", ADVICE_ROUTINE, progress->late_hosts);
+    if (self->record->is_promoted && !may_be_harmful(self->record))
+        suggest_action(self, "promote --force --at-once", "to send it to all other hosts now");
+}
+
 static void explain_running(struct adviser *self)
 {
     const struct rollout_record *record = self->record;
@@ -199,11 +214,13 @@ static void explain_running(struct adviser *self)
         explain_silence(self);
         break;
     case ROLLOUT_WAIT_RESULTS:
-    case ROLLOUT_WAIT_WAVE:
         if (!record->progress.late_hosts[0])
             return;
         buf_append_format(&self->text, "the step needs the results of these hosts: ");
         add_note(self, "results", ADVICE_ROUTINE, record->progress.late_hosts);
+        break;
+    case ROLLOUT_WAIT_WAVE:
+        explain_wave(self);
         break;
     case ROLLOUT_WAIT_TESTS:
         add_note(self, "tests", ADVICE_ROUTINE,
@@ -245,7 +262,7 @@ static void explain_running(struct adviser *self)
         add_note(self, "replacement", ADVICE_BLOCKING,
                  " would replace a whole one, so all changes wait until it is written completely");
         break;
-    case ROLLOUT_WAIT_PAUSED:
+    case ROLLOUT_WAIT_PAUSED: /* these two have their notes in any state */
     case ROLLOUT_WAIT_WAY_BACK:
     case ROLLOUT_WAIT_SPACE: /* these two occur only while undoing */
     case ROLLOUT_WAIT_JOB:
@@ -259,6 +276,8 @@ static void explain_running(struct adviser *self)
 static void explain_undoing(struct adviser *self)
 {
     enum rollout_wait wait = self->record->progress.wait;
+    if (wait == ROLLOUT_WAIT_WAY_BACK)
+        return;
     if (wait == ROLLOUT_WAIT_JOB) {
         add_note(self, "job", ADVICE_ROUTINE,
                  "the change has failed, but the job that made it may still be saving");
@@ -286,6 +305,32 @@ static void explain_failure(struct adviser *self)
     }
     suggest_action(self, "retry", "to roll the folder out again as it is");
     suggest_abort(self);
+}
+
+/* It is no problem for the summary or the web page, because the member's status has it. */
+static void explain_pause(struct adviser *self)
+{
+    const struct rollout_pause *pause = self->facts->pause;
+    const char *path = self->facts->pause_path;
+    struct bytes key = history_scope_of_directory(pause->folder).key;
+    buf_append_u8(&self->text, '"');
+    buf_append(&self->text, path ? bytes_of_text(path) : key.size ? key : pause->folder);
+    buf_append_format(&self->text, "\" is ");
+    rollout_pause_format(pause, &self->text);
+    add_note(self, "paused", ADVICE_NOTABLE, "");
+    suggest_for_folder(self, "resume", pause->folder, path,
+                       "to let pipelines and rollouts continue");
+    if (rollout_view_phase(self->facts->view) == ROLLOUT_PHASE_PAUSED &&
+        rollout_view_base(self->facts->view))
+        suggest_abort(self);
+}
+
+static void explain_way_back(struct adviser *self)
+{
+    add_note(self, "way_back", ADVICE_NOTABLE,
+             "until its wave, a host keeps the change that was stopped, and no other change goes "
+             "out");
+    suggest_action(self, "abort --at-once", "to send all those hosts back now");
 }
 
 static void explain_overwriting(struct adviser *self)
@@ -327,6 +372,10 @@ void rollout_advise(const struct advice_facts *facts, struct rollout_advice *ret
     const struct rollout_result *withdrawal = find_withdrawal(record);
     struct adviser self = {.facts = facts, .record = record, .advice = ret};
     *ret = (struct rollout_advice){0};
+    if (facts->pause)
+        explain_pause(&self);
+    if (rollout_is_going_back(record))
+        explain_way_back(&self);
     if (record->state == ROLLOUT_RUNNING)
         explain_running(&self);
     else if (record->state == ROLLOUT_UNDOING)

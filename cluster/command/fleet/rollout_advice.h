@@ -15,7 +15,7 @@
 #include "cluster/fleet/rollout_overview.h"
 #include "cluster/fleet/roster_view.h"
 
-#define ADVICE_NOTES_MAX 4
+#define ADVICE_NOTES_MAX 6
 #define ADVICE_HOSTS_MAX 5 /* that get a command of their own */
 #define ADVICE_REMEDIES_MAX (ADVICE_HOSTS_MAX + 2)
 
@@ -52,6 +52,8 @@ struct advice_facts {
     bool is_overwritten;             /* a change that waits replaces files of the running one */
     const char *path;                /* of the folder in a mount; NULL: commands name its key */
     const char *data;                /* for --data; NULL: the user is not on a member */
+    const struct rollout_pause *pause; /* one that overlaps the folder, or NULL */
+    const char *pause_path;            /* as path, for its folder */
 };
 
 /* Returns true if the advice for view depends on advice_facts.hosts. */

@@ -9,6 +9,8 @@ void rollout_format_revisions(kv_rev first, kv_rev last, struct buf *ret);
 /* For a record with a target, appends without a line end "revision 812: step 2 of 3, applied on 100
  * of 1000 hosts; baking for 70 s more". */
 void rollout_format_progress(const struct rollout_record *record, kv_time now, struct buf *ret);
+/* Appends "hosts are going back in waves, 3 of 5 left". */
+void rollout_format_way_back(const struct rollout_record *record, struct buf *ret);
 /* Appends an indented line for each of the failed, late and excused hosts of progress. */
 void rollout_format_hosts(const struct rollout_progress *progress, struct buf *ret);
 /* Appends one line without its end, with the cause of a failure. */

@@ -115,6 +115,11 @@ void wait_format_folder(const struct host_wait *wait, const struct staged_change
 void wait_format_progress(const struct staged_change *change, struct buf *ret)
 {
     const struct rollout_record *record = &change->view.record;
+    if (!rollout_has_target(record) && rollout_is_going_back(record)) {
+        buf_append_format(ret, "revision %" PRId64 ": first, ", change->revision);
+        rollout_format_way_back(record, ret);
+        return;
+    }
     /* Behind another attempt, this gives "revision 9: waiting for revision 7: step 1 of 3..". */
     if (!rollout_has_target(record) || change->revision > record->target)
         buf_append_format(ret, "revision %" PRId64 ": waiting for %s", change->revision,

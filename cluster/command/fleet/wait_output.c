@@ -84,12 +84,14 @@ static int status_of(const struct host_wait *wait)
 static int run_staged(struct host_wait *wait, const struct wait_heading *heading)
 {
     struct wait_result *result = &wait->result;
-    bool is_pending = false;
+    bool is_pending = false, is_paused = false;
     print_heading(wait, heading, "\n");
     for (size_t i = 0; i < result->staged_count && !wait->code; i++) {
         struct buf text = {0};
         host_wait_for_rollout(wait, &result->staged[i]);
         is_pending |= result->staged[i].state == STAGED_PENDING;
+        is_paused |= result->staged[i].state == STAGED_PENDING &&
+                     rollout_view_phase(&result->staged[i].view) == ROLLOUT_PHASE_PAUSED;
         wait_format_staged(wait, &result->staged[i], &text);
         print(wait, &text, TERMINAL_TEXT);
     }
@@ -103,10 +105,12 @@ static int run_staged(struct host_wait *wait, const struct wait_heading *heading
     if (!wait->is_json)
         host_wait_print_advice(wait);
     if (is_pending)
-        terminal_print_line(stderr,
-                            "concordfs %s: %s; the cluster continues the rollout, and \"concordfs "
-                            "rollout status\" shows it",
-                            wait->command, wait->code ? wait->err.text : "the wait has timed out");
+        terminal_print_line(
+            stderr,
+            "concordfs %s: %s; the cluster continues the rollout%s, and \"concordfs "
+            "rollout status\" shows it",
+            wait->command, wait->code ? wait->err.text : "the wait has timed out",
+            is_paused ? " after the pause" : "");
     else if (wait->code)
         (void)cmd_fail_reading(wait->command, wait->code, &wait->err);
     return status_of(wait);

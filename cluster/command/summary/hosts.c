@@ -73,7 +73,8 @@ static bool has_failed(const struct rollout_view *view, kv_time now)
     const struct rollout_result *last = &view->record.results[0];
     bool has_failed_recently = view->record.result_count && last->outcome >= ROLLOUT_UNDONE &&
                                now - last->time < RECENT_FAILURE_S * NS_PER_S;
-    return phase == ROLLOUT_PHASE_UNDOING || phase == ROLLOUT_PHASE_FAILED || has_failed_recently;
+    return view->record.state == ROLLOUT_UNDOING || phase == ROLLOUT_PHASE_FAILED ||
+           has_failed_recently;
 }
 
 static void add_rollout(struct summary *summary, const struct survey *survey,
@@ -83,7 +84,7 @@ static void add_rollout(struct summary *summary, const struct survey *survey,
     enum rollout_phase phase = rollout_view_phase(view);
     size_t earlier_problems = summary->problem_count;
     struct rollout_advice advice;
-    if (phase != ROLLOUT_PHASE_CONFIRMED && phase != ROLLOUT_PHASE_ENDED)
+    if (phase != ROLLOUT_PHASE_CONFIRMED && view->record.state != ROLLOUT_ENDED)
         summary_add_fact(summary, "Rollout", "%s: %s", folder, rollout_phase_name(phase));
     if (has_failed(view, survey->polled))
         summary_add_problem(summary, SEVERITY_WARNING, "A rollout of %s has failed.", folder);

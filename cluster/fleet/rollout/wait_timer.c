@@ -1,6 +1,7 @@
 #include "cluster/fleet/rollout/wait_timer.h"
 
 #define NEW_FILE_MS 60000
+#define WAVE_MS 150000 /* for which a host keeps its place without starting its hook */
 
 static struct wait_position position_of(const struct rollout_record *record)
 {
@@ -25,10 +26,44 @@ static bool is_beyond(struct wait_position position, struct wait_position other)
     return position.hosts > other.hosts;
 }
 
+/* Forgets how far an attempt with waves has come, once the next one has begun. */
+static void note_restart(struct wait_timer *timer, const struct rollout_record *record)
+{
+    if (position_of(record).results > timer->furthest.results)
+        timer->restarts = timer->ways_back = 0;
+    if (record->state != ROLLOUT_RUNNING || record->target == timer->target)
+        return;
+    timer->target = record->target;
+    if (rollout_policy_has_limit(&record->policy) && timer->furthest.hosts &&
+        timer->restarts < WAIT_TIMER_ATTEMPTS) {
+        timer->restarts++;
+        timer->furthest.stage = timer->furthest.hosts = 0;
+    }
+}
+
+/* Returns true if a way back has begun or advanced. */
+static bool note_way_back(struct wait_timer *timer, const struct rollout_record *record)
+{
+    const struct rollout_way_back *way_back = &record->way_back;
+    bool is_known = way_back->listed == timer->way_back;
+    if (!rollout_is_going_back(record) || (is_known ? way_back->left >= timer->way_back_left
+                                                    : timer->ways_back > WAIT_TIMER_ATTEMPTS))
+        return false;
+    timer->ways_back += !is_known;
+    timer->way_back = way_back->listed;
+    timer->way_back_left = way_back->left;
+    return true;
+}
+
 /* Returns for how long after the last progress this state postpones the timeout. */
 static int64_t allowance_ms(const struct rollout_record *record)
 {
     const struct rollout_policy *policy = &record->policy;
+    bool awaits_results =
+        record->state == ROLLOUT_RUNNING && (record->progress.wait == ROLLOUT_WAIT_WAVE ||
+                                             record->progress.wait == ROLLOUT_WAIT_RESULTS);
+    if (rollout_is_going_back(record) || (awaits_results && rollout_policy_has_limit(policy)))
+        return WAVE_MS;
     if (record->state != ROLLOUT_RUNNING)
         return 0;
     if (record->progress.wait == ROLLOUT_WAIT_BAKE)
@@ -46,12 +81,16 @@ bool wait_timer_observe(struct wait_timer *timer, const struct rollout_record *r
                         int64_t now_ms)
 {
     struct wait_position position = position_of(record);
+    note_restart(timer, record);
+    bool has_advanced = note_way_back(timer, record);
     if (is_beyond(position, timer->furthest)) {
         timer->furthest = position;
-        timer->advanced_ms = now_ms;
-    } else if (now_ms - timer->advanced_ms >= allowance_ms(record)) {
-        return false;
+        has_advanced = true;
     }
+    if (has_advanced)
+        timer->advanced_ms = now_ms;
+    else if (now_ms - timer->advanced_ms >= allowance_ms(record))
+        return false;
     timer->deadline_ms = now_ms + WAIT_TIMER_MS;
     return true;
 }

@@ -7,6 +7,9 @@
  *     only for the time that WAIT_TIMER_ATTEMPTS whole attempts can bake. So the wait also ends
  *     if restarts never stop, or if no leader updates the record.
  *   - The wait for a new file postpones it likewise, by at most its own length.
+ *   - Under a limit, a wave postpones it likewise, until its hosts can have lost their places. Each
+ *     host that has gone back is progress too. And since the next attempt needs as many waves again,
+ *     it is judged afresh, up to WAIT_TIMER_ATTEMPTS times for each result.
  *
  * Pure.
  */
@@ -32,6 +35,10 @@ struct wait_timer {
     /* private */
     int64_t advanced_ms;
     struct wait_position furthest;
+    kv_rev target;                /* of the last attempt */
+    unsigned restarts, ways_back; /* under a limit, since the last result */
+    kv_rev way_back;              /* rollout_way_back.listed of the last one */
+    uint32_t way_back_left;       /* the fewest hosts that it has had left */
 };
 
 void wait_timer_start(struct wait_timer *timer, int64_t now_ms);

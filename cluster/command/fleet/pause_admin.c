@@ -1,0 +1,177 @@
+/* One key lists all pauses. A command reads it, and writes it back if it is unchanged. A conflict
+ * means that another command has succeeded, so the attempt is repeated at once. */
+#include "cluster/command/fleet/pause_admin.h"
+
+#include <unistd.h>
+
+#include "cluster/command/fleet/rollout_admin.h"
+#include "cluster/command/history/describe.h"
+#include "cluster/command/member_table.h"
+#include "cluster/command/terminal.h"
+#include "cluster/platform/clock.h"
+#include "proto/level.h"
+
+/* Pipelines of older releases print the reason without escaping it. */
+static bool is_printable(struct bytes text)
+{
+    struct buf escaped = {0};
+    terminal_escape(text, TERMINAL_NAME, &escaped);
+    bool is_same = bytes_equal(buf_bytes(&escaped), text);
+    buf_release(&escaped);
+    return is_same;
+}
+
+int pause_take_reason(const struct option_use *use)
+{
+    struct bytes reason = bytes_of_text(use->value);
+    if (reason.size > ROLLOUT_PAUSE_REASON_MAX)
+        return cmd_usage(use->command, "%s: the reason has %zu bytes; shorten it to %d", use->name,
+                         reason.size, ROLLOUT_PAUSE_REASON_MAX);
+    if (!is_printable(reason))
+        return cmd_usage(use->command,
+                         "%s: the reason must be one line of UTF-8, without control characters",
+                         use->name);
+    return option_take_text(use);
+}
+
+/* Appends the calling user and the member, as "concordfs log" shows the author of a change. */
+static enum err_code read_author(struct client *client, struct buf *ret, struct err *err)
+{
+    const struct status_report *status;
+    const struct status_member *member = NULL;
+    struct arena arena = {0};
+    struct note note = {.author = author_of_process(getpid(), geteuid())};
+    enum err_code code = client_read_status(client, &status, err);
+    if (!code)
+        code = member_table_read(client, status_report_copy(status, &arena), &arena, &member, err);
+    for (; member; member = member->next)
+        if (member->is_self)
+            note.host = member->name;
+    note.author.program[0] = '\0';
+    describe_author(&note, ret);
+    if (ret->size > ROLLOUT_PAUSE_AUTHOR_MAX)
+        ret->size = ROLLOUT_PAUSE_AUTHOR_MAX;
+    arena_release(&arena);
+    return code;
+}
+
+/* Replaces the list that was read as old. CONFLICT: it has changed since. */
+static enum err_code store(struct client *client, const struct pause_list *old, struct bytes list,
+                           struct err *err)
+{
+    struct bytes key = BYTES_LITERAL(ROLLOUT_PAUSED_KEY);
+    struct fleet_txn txn = {0};
+    fleet_txn_require(&txn, key, KV_COMPARE_MOD, KV_EQUAL, old->mod_revision);
+    if (list.size)
+        fleet_txn_put(&txn, key, list);
+    else
+        fleet_txn_delete(&txn, key);
+    return rollout_run_txn(client, &txn, err);
+}
+
+/* Warns with the path of the pause, verb, and "paused by ..". */
+static void warn_of_pause(struct invocation *invocation, const struct rollout_pause *pause,
+                          const char *verb)
+{
+    struct buf text = {0};
+    rollout_pause_format(pause, &text);
+    cmd_warn(invocation->command, "\"%s\" %s %.*s", rollout_path(invocation, pause->folder), verb,
+             (int)text.size, (const char *)text.data);
+    buf_release(&text);
+}
+
+static enum err_code try_begin(struct invocation *invocation, const struct rollout_pause *pause,
+                               struct pause_list *old, struct err *err)
+{
+    struct buf list = {0};
+    enum err_code code = pause_list_read(&invocation->client, false, old, err);
+    if (!code && !rollout_pauses_put(buf_bytes(&old->stored), pause, &list))
+        code = err_set(err, ERR_INVALID,
+                       "a cluster has at most %d pauses; resume a folder, or pause one that "
+                       "contains several",
+                       ROLLOUT_PAUSES_MAX);
+    if (!code)
+        code = store(&invocation->client, old, buf_bytes(&list), err);
+    buf_release(&list);
+    return code;
+}
+
+/* A mistyped name would protect nothing. It is no error, because the incident may have deleted the
+ * folder. */
+static void warn_if_missing(struct invocation *invocation)
+{
+    bool exists = true;
+    if (client_has_entries(&invocation->client, invocation->location.scope, &exists,
+                           &(struct err){0}) == ERR_OK &&
+        !exists)
+        cmd_warn(invocation->command, "\"%s\" does not exist; check its name",
+                 invocation_path(invocation));
+}
+
+enum err_code pause_begin(struct invocation *invocation, struct bytes folder, const char *reason,
+                          struct err *err)
+{
+    struct pause_list old = {0};
+    struct buf author = {0};
+    struct rollout_pause earlier;
+    enum err_code code = client_require_level(&invocation->client, LEVEL_PAUSES, "a pause", err);
+    if (!code)
+        code = rollout_check_folder(invocation, folder, err);
+    if (!code)
+        code = read_author(&invocation->client, &author, err);
+    struct rollout_pause pause = {.folder = folder,
+                                  .author = buf_bytes(&author),
+                                  .reason = bytes_of_text(reason),
+                                  .since = clock_wall_ns(clock_system())};
+    if (!code)
+        do
+            code = try_begin(invocation, &pause, &old, err);
+        while (code == ERR_CONFLICT);
+    if (!code && rollout_pauses_find(buf_bytes(&old.stored), folder, &earlier))
+        warn_of_pause(invocation, &earlier, "gets the new reason; it was already");
+    if (!code)
+        warn_if_missing(invocation);
+    pause_list_release(&old);
+    buf_release(&author);
+    return code;
+}
+
+static enum err_code not_paused(struct invocation *invocation, struct bytes folder,
+                                struct bytes list, struct err *err)
+{
+    struct rollout_pause other;
+    if (rollout_pauses_find_overlap(list, folder, &other))
+        return err_set(err, ERR_NOT_FOUND, "the pause is that of \"%s\"; name that folder",
+                       rollout_path(invocation, other.folder));
+    return err_set(err, ERR_NOT_FOUND, "\"%s\" is not paused", rollout_path(invocation, folder));
+}
+
+/* Sets list to the pauses that remain. */
+static enum err_code try_end(struct invocation *invocation, struct bytes folder, struct buf *list,
+                             struct err *err)
+{
+    struct pause_list old = {0};
+    enum err_code code = pause_list_read(&invocation->client, false, &old, err);
+    if (!code && !rollout_pauses_find(buf_bytes(&old.stored), folder, NULL))
+        code = not_paused(invocation, folder, buf_bytes(&old.stored), err);
+    buf_clear(list);
+    rollout_pauses_remove(buf_bytes(&old.stored), folder, list);
+    if (!code)
+        code = store(&invocation->client, &old, buf_bytes(list), err);
+    pause_list_release(&old);
+    return code;
+}
+
+enum err_code pause_end(struct invocation *invocation, struct bytes folder, struct err *err)
+{
+    struct buf list = {0};
+    struct rollout_pause other;
+    enum err_code code;
+    do
+        code = try_end(invocation, folder, &list, err);
+    while (code == ERR_CONFLICT);
+    if (!code && rollout_pauses_find_overlap(buf_bytes(&list), folder, &other))
+        warn_of_pause(invocation, &other, "is still");
+    buf_release(&list);
+    return code;
+}

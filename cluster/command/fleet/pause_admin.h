@@ -1,0 +1,22 @@
+/* Pauses and resumes the folder of an invocation (proto/rollout_pause.h). Warnings go to standard
+ * error. Blocks.
+ */
+#ifndef CLUSTER_COMMAND_FLEET_PAUSE_ADMIN_H
+#define CLUSTER_COMMAND_FLEET_PAUSE_ADMIN_H
+
+#include "cluster/command/history/invocation.h"
+
+/* Validates the reason of a pause, and stores it as OPTION_TEXT does. */
+int pause_take_reason(const struct option_use *use);
+
+/* Pauses folder in the name of the calling user. It replaces an earlier pause of the same folder.
+ * Errors:
+ *   NOT_CAPABLE  the cluster is below LEVEL_PAUSES
+ *   INVALID      folder is a file; the list of pauses is full */
+enum err_code pause_begin(struct invocation *invocation, struct bytes folder, const char *reason,
+                          struct err *err) MUST_USE;
+/* Ends the pause of exactly this folder. NOT_FOUND: it has none. */
+enum err_code pause_end(struct invocation *invocation, struct bytes folder,
+                        struct err *err) MUST_USE;
+
+#endif
