@@ -298,7 +298,7 @@ struct rollout_record {
      * 0: the revision before changed/FOLDER, or the newest. */
     kv_rev base;
     /* RUNNING, UNDOING: the changes that have no result yet. first stays set in IDLE if an attempt
-     * has ended without one. */
+     * has ended without one, or a retry waits for its attempt. */
     kv_rev first, target;
     uint32_t step; /* from 0 */
     struct rollout_progress progress;
@@ -329,7 +329,8 @@ struct rollout_record {
     /* Level 9, RUNNING: PROMOTE has met a limit. The attempt admits all hosts in waves, without
      * bakes or failures, and then ends as ROLLOUT_PROMOTED. An abort or a withdrawal can end it. */
     bool is_promoted;
-    bool overrides_pause; /* it was promoted during the present pause; a later one stops it */
+    /* A hash of the pauses during which it was promoted, or 0. Any other pause stops it. */
+    uint64_t overridden_pauses;
     struct rollout_way_back way_back;
 };
 

@@ -136,7 +136,7 @@ static void put_waves(const struct rollout_record *record, Rollout__Record *mess
     message->max_parallel_percent = record->policy.max_parallel_percent;
     message->is_at_once = record->is_at_once;
     message->is_promoted = record->is_promoted;
-    message->overrides_pause = record->overrides_pause;
+    message->overridden_pauses = record->overridden_pauses;
     message->way_back_listed = record->way_back.listed;
     message->way_back_total = record->way_back.total;
     message->way_back_left = record->way_back.left;
@@ -356,7 +356,7 @@ static bool get_waves(const Rollout__Record *message, struct rollout_record *ret
     ret->policy.max_parallel_percent = narrow(message->max_parallel_percent);
     ret->is_at_once = message->is_at_once;
     ret->is_promoted = message->is_promoted;
-    ret->overrides_pause = message->overrides_pause;
+    ret->overridden_pauses = message->overridden_pauses;
     ret->way_back = (struct rollout_way_back){.listed = message->way_back_listed,
                                               .total = narrow(message->way_back_total),
                                               .left = narrow(message->way_back_left),

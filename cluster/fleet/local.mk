@@ -35,6 +35,8 @@ libcluster_a_SOURCES += \
 	cluster/fleet/rollout/exclusions.c cluster/fleet/rollout/exclusions.h \
 	cluster/fleet/rollout/guard.c cluster/fleet/rollout/guard.h \
 	cluster/fleet/rollout/verdict.c cluster/fleet/rollout/verdict.h \
+	cluster/fleet/rollout/waves.c cluster/fleet/rollout/waves.h \
+	cluster/fleet/rollout/folder_way_back.c \
 	cluster/fleet/rollout/wait_timer.c cluster/fleet/rollout/wait_timer.h \
 	cluster/fleet/rollout/guard_record_pb.c cluster/fleet/rollout/guard_record.h \
 	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h \

@@ -9,6 +9,7 @@
  *
  * A host that takes returns stays at the target itself, below the reserved revision, unless that
  * can no longer be read. After an attempt has ended unconfirmed, it gets base under that revision.
+ * On a way back (rollout_way_back), that waits until the host has left the list of admitted ones.
  */
 #ifndef MVCC_HISTORY_FEED_WINDOW_H
 #define MVCC_HISTORY_FEED_WINDOW_H

@@ -76,34 +76,43 @@ static enum extent_kind add_file(struct extent *extent, const struct history_dif
     return after->meta.is_unfinished ? EXTENT_SCRATCH : EXTENT_FILES;
 }
 
-static void add_prefix(struct extent *extent, struct bytes prefix)
+static void add_prefix(struct buf *prefixes, struct bytes prefix)
 {
     uint64_t hash = hash_bytes(0, prefix);
-    buf_append(&extent->prefixes, bytes_of(&hash, sizeof hash));
+    buf_append(prefixes, bytes_of(&hash, sizeof hash));
 }
 
-/* Differences arrive in order, so the folders above the previous one are known already. */
+/* Adds the folders that contain difference, and makes it the last one. Differences arrive in order,
+ * so the folders above the previous one are known already. */
+static void add_prefixes(struct buf *prefixes, struct buf *last,
+                         const struct history_difference *difference)
+{
+    struct bytes key = difference->key, known = prefixes->size ? buf_bytes(last) : BYTES_EMPTY;
+    for (size_t size = 1; size <= key.size; size++)
+        if (key.data[size - 1] == '/' && !bytes_starts_with(known, bytes_of(key.data, size)))
+            add_prefix(prefixes, bytes_of(key.data, size));
+    buf_assign(last, key);
+    if (!difference->is_directory)
+        return;
+    buf_append_u8(last, '/');
+    add_prefix(prefixes, buf_bytes(last));
+    last->size--;
+}
+
 static void add_difference(struct extent *extent, struct bytes folder,
                            const struct history_difference *difference)
 {
-    struct bytes key = difference->key;
-    struct bytes known = extent->kind == EXTENT_NOTHING ? BYTES_EMPTY : buf_bytes(&extent->last);
-    if (!difference->is_directory && key.size < folder.size) {
-        buf_assign(&extent->last, key); /* it only has the name of the folder */
+    size_t files_size = extent->edited.size + extent->leased.size;
+    if (!difference->is_directory && difference->key.size < folder.size) {
+        buf_assign(&extent->last, difference->key); /* it only has the name of the folder */
         return;
     }
     enum extent_kind kind = add_file(extent, difference);
     if (kind > extent->kind)
         extent->kind = kind;
-    for (size_t size = 1; size <= key.size; size++)
-        if (key.data[size - 1] == '/' && !bytes_starts_with(known, bytes_of(key.data, size)))
-            add_prefix(extent, bytes_of(key.data, size));
-    buf_assign(&extent->last, key);
-    if (!difference->is_directory)
-        return;
-    buf_append_u8(&extent->last, '/');
-    add_prefix(extent, buf_bytes(&extent->last));
-    extent->last.size--;
+    add_prefixes(&extent->prefixes, &extent->last, difference);
+    if (extent->edited.size + extent->leased.size > files_size)
+        add_prefixes(&extent->file_prefixes, &extent->last_file, difference);
 }
 
 static int hash_compare(const void *left, const void *right)
@@ -131,6 +140,7 @@ void extent_add(struct extent *extent, struct bytes folder, const struct history
     if (!extent->is_complete)
         return;
     sort(&extent->prefixes, sizeof(uint64_t));
+    sort(&extent->file_prefixes, sizeof(uint64_t));
     sort(&extent->edited, sizeof(struct file));
     sort(&extent->leased, sizeof(struct file));
 }
@@ -141,6 +151,8 @@ void extent_release(struct extent *extent)
     buf_release(&extent->last);
     buf_release(&extent->swap_files);
     buf_release(&extent->prefixes);
+    buf_release(&extent->file_prefixes);
+    buf_release(&extent->last_file);
     buf_release(&extent->edited);
     buf_release(&extent->leased);
     *extent = (struct extent){0};
@@ -148,15 +160,27 @@ void extent_release(struct extent *extent)
 
 /* ---- queries ---- */
 
-bool extent_touches(const struct extent *extent, struct bytes prefix)
+static bool has_prefix(const struct buf *prefixes, struct bytes prefix)
 {
     uint64_t hash = hash_bytes(0, prefix);
+    return prefixes->size &&
+           bsearch(&hash, prefixes->data, prefixes->size / sizeof hash, sizeof hash, hash_compare);
+}
+
+bool extent_touches(const struct extent *extent, struct bytes prefix)
+{
     CHECK(extent->is_complete);
     if (extent->kind == EXTENT_UNKNOWN || prefix.size == 0)
         return extent->kind != EXTENT_NOTHING;
-    return extent->prefixes.size &&
-           bsearch(&hash, extent->prefixes.data, extent->prefixes.size / sizeof hash, sizeof hash,
-                   hash_compare);
+    return has_prefix(&extent->prefixes, prefix);
+}
+
+bool extent_changes_files(const struct extent *extent, struct bytes prefix)
+{
+    CHECK(extent->is_complete);
+    if (extent->kind == EXTENT_UNKNOWN || prefix.size == 0)
+        return extent_has_edits(extent) || extent->leased.size;
+    return has_prefix(&extent->file_prefixes, prefix);
 }
 
 bool extent_has_edits(const struct extent *extent)

@@ -7,13 +7,18 @@
  *
  * An inconclusive failure (steps.h) leads straight to IDLE, and leaves the folder as it is.
  *
+ * Under a limit, a promoted attempt stays RUNNING for its waves. The hosts of one that ends
+ * unconfirmed are released in waves too (waves.h). That way back runs beside the states. Until it is
+ * over, waiting changes get no attempt, no host is admitted, and a restored folder stays UNDOING.
+ *
  * A rollout that cannot tell anything about its target takes the changes that wait, too: if it has
  * no host, is blocked, waits for a file, has only swap files, or has lost its target to a
  * compaction.
  *
  * Invariants
- *   - Each write requires the record to be as it was read. One that deletes the mark of changes
- *     requires that too, so no change is confirmed or taken unseen.
+ *   - Each write requires the record and the pauses to be as they were read. One that deletes the
+ *     mark of changes requires that too, so no change is confirmed or taken unseen.
+ *   - During a pause, only a promotion starts an attempt, admits a host or confirms a target.
  *   - A restore requires the folder to be as it was in the target, except for keys with a lease
  *     and swap files. Without an abort, one job must have made all edits that remain.
  *   - All else is derived again from what is stored, so any leader can continue at any point.
@@ -41,7 +46,7 @@ struct rollout_folder;
 /* What is stored, as of revision. Items are NULL if their keys do not exist. */
 struct folder_stored {
     kv_rev revision;
-    const struct kv_item *record, *changed, *edits, *admitted, *folders;
+    const struct kv_item *record, *changed, *edits, *admitted, *folders, *pauses;
 };
 
 struct folder_turn {

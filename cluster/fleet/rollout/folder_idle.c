@@ -102,6 +102,8 @@ bool folder_has_waiting(const struct work *work)
 void folder_work_idle(struct work *work)
 {
     const struct rollout_record *record = &work->record;
+    if (folder_defers_attempts(work))
+        return;
     if (folder_has_waiting(work)) {
         enum readiness readiness = folder_examine_waiting(work);
         if (readiness == READINESS_READY)
@@ -110,6 +112,8 @@ void folder_work_idle(struct work *work)
             handle_scratch(work);
     } else if (work->stored->changed) {
         work->folder->first_change.since_ms = work->turn->now_ms;
+    } else if (record->first) {
+        folder_start_attempt(work); /* a retry was deferred */
     } else if (record->policy.is_once && !record->base &&
                work->turn->now_ms - work->folder->clock.began_ms >= FOLDER_ONCE_MS) {
         folder_confirm(work, record->confirmed, false);

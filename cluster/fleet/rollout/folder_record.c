@@ -5,15 +5,41 @@
 #include "cluster/fleet/rollout/folder_internal.h"
 #include "cluster/fleet/rollout/losses.h"
 #include "proto/hook_output.h"
+#include "proto/rollout_pause.h"
+
+#define PROGRESS_PAUSE_MS 1000 /* between two writes that only update the progress */
 
 /* ---- writing ---- */
 
-void folder_put(struct rollout_folder *folder, const char *prefix, const struct buf *value)
+bool folder_is_stored(const struct work *work)
+{
+    struct buf value = {0};
+    rollout_record_encode(&work->record, &value);
+    bool is_equal = bytes_equal(buf_bytes(&value), work->stored->record->value);
+    buf_release(&value);
+    return is_equal;
+}
+
+bool folder_is_progress_due(const struct work *work)
+{
+    return work->turn->now_ms - work->folder->written_ms >= PROGRESS_PAUSE_MS &&
+           !folder_is_stored(work);
+}
+
+static void put(struct rollout_folder *folder, const char *prefix, const struct buf *value)
 {
     struct buf key = {0};
     rollout_key(prefix, buf_bytes(&folder->name), &key);
     fleet_txn_put(&folder->task.txn, buf_bytes(&key), buf_bytes(value));
     buf_release(&key);
+}
+
+void folder_put_admitted(struct rollout_folder *folder, const struct rollout_admitted *admitted)
+{
+    struct buf value = {0};
+    rollout_admitted_encode(admitted, &value);
+    put(folder, ROLLOUT_ADMITTED_PREFIX, &value);
+    buf_release(&value);
 }
 
 void folder_require_unchanged(struct rollout_folder *folder, const struct kv_item *item)
@@ -33,9 +59,9 @@ void folder_delete_mark(struct work *work)
     work->record.ignored = 0;
 }
 
-static void delete_admitted(struct work *work)
+void folder_delete_admitted(struct work *work)
 {
-    if (work->stored->admitted)
+    if (work->stored->admitted && !rollout_is_going_back(&work->record))
         fleet_txn_delete(&work->folder->task.txn, work->stored->admitted->key);
 }
 
@@ -59,7 +85,10 @@ static void delete_from_list(struct work *work)
 
 void folder_submit(struct work *work)
 {
+    const struct kv_item *pauses = work->stored->pauses;
     folder_require_unchanged(work->folder, work->stored->record);
+    fleet_txn_require(&work->folder->task.txn, BYTES_LITERAL(ROLLOUT_PAUSED_KEY), KV_COMPARE_MOD,
+                      KV_EQUAL, pauses ? pauses->mod_revision : 0);
     work->folder->request = FOLDER_WRITE;
     work->folder->written_ms = work->turn->now_ms;
     task_write(&work->folder->task);
@@ -71,7 +100,7 @@ void folder_write_record(struct work *work)
     struct rollout_record checked;
     rollout_record_encode(&work->record, &value);
     CHECK(rollout_record_decode(buf_bytes(&value), &checked));
-    folder_put(work->folder, ROLLOUT_RECORD_PREFIX, &value);
+    put(work->folder, ROLLOUT_RECORD_PREFIX, &value);
     buf_release(&value);
     folder_submit(work);
 }
@@ -121,9 +150,10 @@ void folder_enter_idle(struct work *work)
     record->step = 0;
     record->progress = (struct rollout_progress){0};
     record->cause[0] = '\0';
-    record->is_aborted = false;
+    record->is_aborted = record->is_promoted = false;
+    record->overridden_pauses = 0;
     record->untested = (struct rollout_result){0};
-    delete_admitted(work);
+    folder_delete_admitted(work);
 }
 
 /* A policy for one change (is_once) ends here, unless later changes wait. If the mark spans both
@@ -136,6 +166,7 @@ void folder_confirm(struct work *work, kv_rev revision, bool is_unset)
     bool has_later = changed && changed->mod_revision > revision;
     bool ends_policy = is_unset || (record->policy.is_once && !has_later);
     CHECK(revision >= record->confirmed && !(ends_policy && has_later));
+    record->way_back = (struct rollout_way_back){0};
     folder_enter_idle(work);
     record->confirmed = revision;
     record->withdrawals = 0;
@@ -174,15 +205,17 @@ void folder_start_attempt(struct work *work)
 {
     folder_take_changes(work);
     folder_delete_mark(work);
-    delete_admitted(work);
+    folder_delete_admitted(work);
     folder_write_record(work);
 }
 
 void folder_start_undo(struct work *work, const char *cause)
 {
     work->record.state = ROLLOUT_UNDOING;
+    if (work->record.progress.wait >= ROLLOUT_WAIT_PAUSED)
+        work->record.progress.wait = ROLLOUT_WAIT_RESULTS;
     work->record.untested = (struct rollout_result){0};
     (void)snprintf(work->record.cause, sizeof work->record.cause, "%s", cause);
-    delete_admitted(work);
+    folder_delete_admitted(work);
     folder_write_record(work);
 }

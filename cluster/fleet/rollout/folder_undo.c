@@ -107,10 +107,18 @@ static void end_failed(struct work *work, const char *reason)
     folder_write_record(work);
 }
 
+/* The confirmation would send the undo to all hosts together, so it waits for a way back. */
 static void confirm_undo(struct work *work, kv_rev undo)
 {
-    folder_add_result(work, ROLLOUT_UNDONE, undo);
-    folder_confirm(work, undo, false);
+    struct rollout_record *record = &work->record;
+    if (!rollout_is_going_back(record)) {
+        folder_add_result(work, ROLLOUT_UNDONE, undo);
+        folder_confirm(work, undo, false);
+    } else if (record->progress.wait != ROLLOUT_WAIT_WAY_BACK) {
+        record->progress.wait = ROLLOUT_WAIT_WAY_BACK;
+        record->way_back.undo = undo;
+        folder_write_record(work);
+    }
 }
 
 /* A rollback leaves swap files and keys with a lease as they are. They may be the cause of the
@@ -127,7 +135,9 @@ static void end_rolled_back(struct work *work)
     /* The revisions in between had the failed files too, so a wait for one of them must fail. */
     if (changed && changed->create_revision < undo)
         work->record.target = undo - 1;
-    if (!extent_has_transients(rest)) {
+    /* After a long way back, no pin may be possible for the undo. That of base then has to stay. */
+    bool is_lost = !is_last && folder_is_compacted(work, undo);
+    if (!extent_has_transients(rest) && !is_lost) {
         confirm_undo(work, undo);
         return;
     }

@@ -93,7 +93,7 @@ static bool examine_edits(struct work *work)
             fate = EXTENT_PARTLY_WITHDRAWN;
     }
     /* No further host could be spared, and all would lose the rest of the change. */
-    bool has_reached_all = rollout_is_in_last_step(record) && record->progress.admitted &&
+    bool has_reached_all = rollout_has_reached_all(record) && record->progress.admitted &&
                            !MUTANT(ROLLOUT_WITHDRAWS_LATE);
     bool may_end_for_part =
         !has_reached_all && (is_by_command || record->withdrawals < FOLDER_WITHDRAWALS_MAX);

@@ -1,8 +1,8 @@
 /* Remembers the hosts that failed attempts have left broken, so that a repeated change does not
  * break one more host each time.
  *
- *   - An attempt that ends unconfirmed before its last step lists its hosts in a loss. The damage
- *     may show later, so that includes those that look healthy, unless their --check has
+ *   - An attempt that ends unconfirmed before it has reached all hosts lists its own in a loss.
+ *     The damage may show later, so that includes those that look healthy, unless their --check has
  *     rejected the target or they are unaffected. Hosts that have stopped cleanly are listed only
  *     if repeated stops have failed the rollout (steps.h). A host is in at most one loss.
  *   - A host leaves the list when it has recovered or is revoked, but not while it is admitted:

@@ -1,0 +1,65 @@
+/* Stores the way back from an attempt that has ended under a limit (rollout_way_back). waves.h
+ * decides whom it releases. It runs beside the state of the folder, so that the undo need not wait:
+ * a later save could prevent that. */
+#include "cluster/fleet/rollout/folder_internal.h"
+#include "cluster/fleet/rollout/waves.h"
+#include "proto/base/hash.h"
+
+void folder_begin_way_back(struct work *work, const struct rollout_admitted *admitted)
+{
+    struct rollout_admitted list = *admitted;
+    uint32_t count = (uint32_t)(list.hosts.size / ROLLOUT_ADMISSION_SIZE);
+    CHECK(count && !rollout_is_going_back(&work->record));
+    work->record.way_back = (struct rollout_way_back){
+        .listed = work->stored->admitted->mod_revision, .total = count, .left = count};
+    list.test = steps_next_test(work->stored->revision);
+    folder_put_admitted(work->folder, &list);
+}
+
+void folder_end_way_back(struct work *work)
+{
+    struct rollout_record *record = &work->record;
+    record->way_back = (struct rollout_way_back){0};
+    if (record->progress.wait == ROLLOUT_WAIT_WAY_BACK)
+        record->progress.wait = ROLLOUT_WAIT_RESULTS;
+    folder_delete_admitted(work);
+    folder_write_record(work);
+}
+
+static void store_decision(struct work *work, struct rollout_admitted list,
+                           const struct way_back_decision *decision)
+{
+    struct rollout_way_back *way_back = &work->record.way_back;
+    bool has_released = decision->hosts.size != list.hosts.size;
+    way_back->left = decision->left < way_back->total ? decision->left : way_back->total;
+    list.hosts = buf_bytes(&decision->hosts);
+    list.wave = buf_bytes(&decision->wave);
+    if (has_released)
+        folder_put_admitted(work->folder, &list);
+    if (has_released || folder_is_progress_due(work))
+        folder_write_record(work);
+}
+
+void folder_work_way_back(struct work *work)
+{
+    struct rollout_folder *folder = work->folder;
+    const struct kv_item *stored = work->stored->admitted;
+    struct steps_input input = folder_gather_input(work);
+    struct way_back_decision decision;
+    if (!stored || !rollout_admitted_decode(stored->value, &input.admitted) ||
+        input.admitted.target + 1 != work->record.returned) {
+        folder_end_way_back(work); /* without that list, feeds keep no host back */
+        return;
+    }
+    if (!input.roster)
+        return;
+    folder_observe(work, &folder->wave, hash_bytes(input.admitted.test, input.admitted.wave));
+    waves_go_back(&input, (struct wave_times){folder->created_ms, folder->wave.since_ms},
+                  &decision);
+    if (decision.is_over)
+        folder_end_way_back(work);
+    else
+        store_decision(work, input.admitted, &decision);
+    buf_release(&decision.hosts);
+    buf_release(&decision.wave);
+}

@@ -1,0 +1,189 @@
+#include "cluster/fleet/rollout/waves.h"
+
+#include "cluster/fleet/rollout/census.h"
+#include "proto/base/mutant.h"
+
+static size_t count_of(struct bytes list)
+{
+    return list.size / ROLLOUT_ADMISSION_SIZE;
+}
+
+static struct bytes entry_at(struct bytes list, size_t index)
+{
+    return bytes_of(list.data + index * ROLLOUT_ADMISSION_SIZE, ROLLOUT_ADMISSION_SIZE);
+}
+
+/* Returns NULL if the host is revoked. */
+static const struct roster_host *host_at(const struct steps_input *input, struct bytes list,
+                                         size_t index)
+{
+    return census_find_host(input->roster, rollout_host_number(entry_at(list, index)));
+}
+
+size_t waves_size(const struct steps_input *input)
+{
+    const struct rollout_policy *policy = &input->record->policy;
+    size_t connected = 0;
+    for (size_t i = 0; policy->max_parallel_percent && i < input->roster->count; i++) {
+        const struct roster_host *host = &input->roster->hosts[i];
+        connected += host->number && host->presence.is_connected && !host->presence.is_one_shot &&
+                     rollout_overlaps(input->folder, host->prefix);
+    }
+    return rollout_wave_size(policy, connected);
+}
+
+/* ---- one host ---- */
+
+/* Returns NULL if the host has reported nothing about this cluster's files. */
+static const struct host_report *report_of(const struct steps_input *input,
+                                           const struct roster_host *host)
+{
+    const struct report_entry *entry = host->presence.entry;
+    return entry && entry->report.cluster_id == input->roster->cluster_id ? &entry->report : NULL;
+}
+
+static bool has_returned(const struct steps_input *input, const struct host_report *report)
+{
+    return report->returned_to && report->revision > input->admitted.target;
+}
+
+/* Returns true if the attempt has ended before its target reached the host. Only the answer to the
+ * test of the way back tells that, because an earlier report may precede the target's arrival. */
+static bool was_spared(const struct steps_input *input, const struct host_report *report)
+{
+    bool has_confirmed_files = report->returned_to || report->revision <= input->record->base;
+    return rollout_is_going_back(input->record) && report->tested == input->admitted.test &&
+           has_confirmed_files && !has_returned(input, report);
+}
+
+/* Returns true if the host has finished its change: to the target while it is listed, and otherwise
+ * back from it. */
+static bool has_result(const struct steps_input *input, const struct roster_host *host)
+{
+    const struct host_report *report = report_of(input, host);
+    struct wanted_change change = {input->roster->cluster_id, input->admitted.target, false};
+    if (!report)
+        return false;
+    if (has_returned(input, report))
+        return report->hook.outcome == HOOK_NONE || report->hook.last >= report->revision;
+    if (was_spared(input, report))
+        return true;
+    if (!rollout_admitted_find(&input->admitted, host->number))
+        return report->rejection.outcome == HOOK_FAILED && report->rejection.last > change.revision;
+    return standing_of(&host->presence, &change) == STANDING_APPLIED ||
+           census_failure(input, host, change.revision);
+}
+
+static bool is_within_patience(const struct steps_input *input, struct wave_times times,
+                               int64_t since_ms)
+{
+    int64_t limit_ms = input->roster->now_ms - STEPS_PATIENCE_MS;
+    return since_ms >= limit_ms || times.watched_ms >= limit_ms;
+}
+
+static bool is_wave_recent(const struct steps_input *input, struct wave_times times)
+{
+    return input->roster->now_ms - times.wave_ms <= WAVES_START_MS;
+}
+
+static bool is_changing(const struct steps_input *input, struct wave_times times,
+                        const struct roster_host *host)
+{
+    if (!host || has_result(input, host))
+        return false;
+    const struct presence *presence = &host->presence;
+    if (!presence->is_connected && !is_within_patience(input, times, presence->seen_ms))
+        return false;
+    return is_wave_recent(input, times) ||
+           (presence->entry && presence->entry->report.hook.is_running);
+}
+
+size_t waves_count_changing(const struct steps_input *input, struct wave_times times)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < count_of(input->admitted.wave); i++)
+        count += is_changing(input, times, host_at(input, input->admitted.wave, i));
+    return count;
+}
+
+/* ---- the way back ---- */
+
+static bool has_nothing_to_lose(const struct steps_input *input, const struct roster_host *host)
+{
+    if (!host || census_has_stopped(host) || census_failure(input, host, input->admitted.target))
+        return true;
+    const struct host_report *report = report_of(input, host);
+    if (!report)
+        return false;
+    bool is_unaffected = report->revision >= input->admitted.target && report->output_changed &&
+                         report->output_changed <= input->record->base;
+    return is_unaffected || has_returned(input, report) || was_spared(input, report);
+}
+
+static bool can_return(const struct roster_host *host)
+{
+    return host->presence.is_connected && !presence_problem(&host->presence)[0];
+}
+
+/* For a host that cannot return now. The first report on a connection still has the problem that
+ * ended the last one. A host that keeps reconnecting is not awaited for ever. */
+static bool is_awaited(const struct steps_input *input, struct wave_times times,
+                       const struct roster_host *host)
+{
+    const struct presence *presence = &host->presence;
+    int64_t since_ms = presence->is_connected ? presence->entry->connected_ms : presence->seen_ms;
+    return is_within_patience(input, times, since_ms) && is_wave_recent(input, times);
+}
+
+/* Divides the listed hosts into the next wave and the rest. */
+static void begin_wave(const struct steps_input *input, struct wave_times times,
+                       struct way_back_decision *ret)
+{
+    struct bytes listed = input->admitted.hosts;
+    size_t size = MUTANT(ROLLOUT_RELEASES_ALL) ? SIZE_MAX : waves_size(input);
+    bool awaits_host = false;
+    for (size_t i = 0; i < count_of(listed); i++) {
+        const struct roster_host *host = host_at(input, listed, i);
+        bool is_released = can_return(host) && count_of(buf_bytes(&ret->wave)) < size;
+        buf_append(is_released ? &ret->wave : &ret->hosts, entry_at(listed, i));
+        awaits_host |= !can_return(host) && is_awaited(input, times, host);
+    }
+    ret->is_over = !ret->wave.size && !awaits_host;
+    ret->left = (uint32_t)count_of(listed);
+}
+
+/* Keeps the listed hosts, and the wave. */
+static void await_wave(const struct steps_input *input, struct wave_times times,
+                       struct way_back_decision *ret)
+{
+    const struct rollout_admitted *list = &input->admitted;
+    buf_append(&ret->hosts, list->hosts);
+    buf_append(&ret->wave, list->wave);
+    ret->left = (uint32_t)count_of(list->hosts);
+    for (size_t i = 0; i < count_of(list->wave); i++) {
+        const struct roster_host *host = host_at(input, list->wave, i);
+        ret->left += is_changing(input, times, host) && !rollout_admitted_find(list, host->number);
+    }
+}
+
+void waves_go_back(const struct steps_input *input, struct wave_times times,
+                   struct way_back_decision *ret)
+{
+    struct bytes listed = input->admitted.hosts;
+    struct steps_input rest = *input;
+    struct buf kept = {0};
+    CHECK(rollout_is_going_back(input->record));
+    CHECK(input->admitted.target + 1 == input->record->returned);
+    *ret = (struct way_back_decision){.is_over = !rollout_policy_has_limit(&input->record->policy)};
+    if (ret->is_over)
+        return;
+    for (size_t i = 0; i < count_of(listed); i++)
+        if (!has_nothing_to_lose(input, host_at(input, listed, i)))
+            buf_append(&kept, entry_at(listed, i));
+    rest.admitted.hosts = buf_bytes(&kept);
+    if (waves_count_changing(&rest, times))
+        await_wave(&rest, times, ret);
+    else
+        begin_wave(&rest, times, ret);
+    buf_release(&kept);
+}

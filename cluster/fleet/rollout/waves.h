@@ -1,0 +1,52 @@
+/* Limits how many hosts change together (rollout_policy.max_parallel). A *wave* is a set of hosts
+ * that are admitted, or released from an ended attempt, in one write. It is stored with the admitted
+ * hosts, so a new leader only restarts the timers.
+ *
+ *   W1  A wave has at most waves_size hosts, and begins when no host of the last one is changing.
+ *       That also holds where the direction turns.
+ *   W2  A host is changing until its commands have a result, good or bad. It loses its place after
+ *       STEPS_PATIENCE_MS of silence, or if no command runs WAVES_START_MS after its wave began.
+ *
+ * On a way back (rollout_way_back):
+ *
+ *   W3  Hosts that have nothing to lose are released at once: they have failed on the target, have
+ *       stopped, are revoked, or have the confirmed files or output.
+ *   W4  Hosts that are absent or have a problem are released last, together, and only after
+ *       STEPS_PATIENCE_MS. Otherwise the failure of a member would release all its hosts.
+ *   W5  The way back ends after its last wave, or as soon as the policy has no limit.
+ *
+ * steps.h applies W1 to admissions.
+ *
+ * Pure.
+ */
+#ifndef CLUSTER_FLEET_ROLLOUT_WAVES_H
+#define CLUSTER_FLEET_ROLLOUT_WAVES_H
+
+#include "cluster/fleet/rollout/steps.h"
+
+#define WAVES_START_MS STEPS_TEST_MS /* a check and a probe may have to end first */
+
+/* Monotonic ms. */
+struct wave_times {
+    int64_t watched_ms; /* since when this leader has watched the hosts */
+    int64_t wave_ms;    /* since when it has known the stored wave */
+};
+
+/* These need no input->extent. input->admitted is the stored list, also on a way back. */
+
+/* Returns the limit for the hosts that are connected now, or SIZE_MAX. */
+size_t waves_size(const struct steps_input *input);
+/* Returns how many hosts of the stored wave are changing. */
+size_t waves_count_changing(const struct steps_input *input, struct wave_times times);
+
+struct way_back_decision {
+    bool is_over;
+    struct buf hosts, wave; /* otherwise: for rollout_admitted */
+    uint32_t left;          /* and for rollout_way_back */
+};
+
+/* Release ret->hosts and ret->wave afterwards. */
+void waves_go_back(const struct steps_input *input, struct wave_times times,
+                   struct way_back_decision *ret);
+
+#endif
