@@ -264,6 +264,52 @@ static void a_member_sends_the_return_and_then_a_correction(void **state)
     assert_false(has_fallback());
 }
 
+static bool has_page(const struct feed_query *feed)
+{
+    struct kv_request request = {.kind = KV_HISTORY_QUERY,
+                                 .privileged = true,
+                                 .query =
+                                     &(struct history_query){.kind = HISTORY_FEED, .feed = feed}};
+    assert_int_equal(store_read(member.store, &request, 0), ERR_OK);
+    bool has_items = request.history->feed->items.size;
+    kv_request_release(&request);
+    return has_items;
+}
+
+static void a_way_back_keeps_a_listed_host_also_on_a_new_member(void **state)
+{
+    (void)state;
+    struct buf value = {0};
+    record.way_back.listed = store_revision(member.store);
+    record.returned = rollout_reserved_revision(&record);
+    record.state = ROLLOUT_UNDOING;
+    rollout_record_encode(&record, &value);
+    struct kv_op put = {
+        .kind = KV_OP_PUT,
+        .put = {.key = BYTES_LITERAL(ROLLOUT_RECORD_PREFIX FOLDER), .value = buf_bytes(&value)}};
+    assert_true(
+        kv_direct_other_txn(&member, &(struct kv_txn){.success = &put, .success_count = 1}));
+    buf_release(&value);
+    run(5);
+    cut_off();
+    run(1); /* feeds without a subscriber drop their lists */
+    reconnect();
+    expect_file(FOLDER "conf", "bad");
+    assert_true(state_of_host().is_on_trial);
+
+    /* The list is slower than the first page. */
+    struct feed_query query = {.prefix = BYTES_LITERAL(FOLDER),
+                               .cursor.point.revision = record.target,
+                               .listed = record.way_back.listed - 1};
+    assert_false(has_page(&query));
+    query.listed++;
+    assert_true(has_page(&query));
+
+    store_record(); /* with an empty list */
+    run(5);
+    expect_return(record.returned);
+}
+
 /* Undoes the changes of set_up, and confirms that. */
 static void undo_and_expect_seeds(int count)
 {
@@ -528,6 +574,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_member_sends_the_return_and_then_a_correction),
+        TEST(a_way_back_keeps_a_listed_host_also_on_a_new_member),
         TEST(a_return_and_the_undo_need_no_seed),
         TEST(the_undo_after_a_return_without_a_member_needs_no_seed),
         TEST(a_return_from_another_history_is_followed_by_a_seed),

@@ -11,6 +11,7 @@
 
 #include "cluster/command/fleet/policy_text.h"
 #include "cluster/fleet/rollout/losses.h"
+#include "cluster/fleet/rollout/waves.h"
 #include "tests/test.h"
 
 enum { CLUSTER = 9, BASE = 10, TARGET = 12, HOSTS = 20, START_MS = 100000 };
@@ -18,7 +19,7 @@ enum { CLUSTER = 9, BASE = 10, TARGET = 12, HOSTS = 20, START_MS = 100000 };
 struct fleet {
     struct rollout_record record;
     struct extent extent;               /* the files that the change touches */
-    struct buf folders, admitted;       /* as in steps_input; decide updates admitted */
+    struct buf folders, admitted, wave; /* as in steps_input; decide updates the last two */
     struct report_entry entries[HOSTS]; /* set by the test: what each host reports */
     struct roster_host hosts[HOSTS];    /* likewise, its record and its connection */
     char names[HOSTS][8];
@@ -28,6 +29,8 @@ struct fleet {
     struct steps_decision decision; /* the result of the last decide */
     struct report_page members;
     struct roster_view roster;
+    bool is_paused;
+    struct wave_times times; /* of a way back */
     bool has_probes; /* all hosts have --probe */
     kv_rev revision; /* the store's; each input advances it */
     uint64_t test;   /* the last one that the leader has requested */
@@ -58,6 +61,7 @@ static int teardown(void **state)
     extent_release(&fleet->extent);
     buf_release(&fleet->folders);
     buf_release(&fleet->admitted);
+    buf_release(&fleet->wave);
     health_release(&fleet->health);
     free(fleet);
     return 0;
@@ -72,10 +76,21 @@ static struct steps_input input_of(struct fleet *fleet)
                                 .record = &fleet->record,
                                 .admitted = {.target = fleet->record.target,
                                              .hosts = buf_bytes(&fleet->admitted),
-                                             .test = fleet->test},
+                                             .test = fleet->test,
+                                             .wave = buf_bytes(&fleet->wave)},
+                                .is_paused = fleet->is_paused,
                                 .extent = &fleet->extent,
                                 .roster = &fleet->roster,
                                 .revision = ++fleet->revision};
+}
+
+static unsigned bits_of(const struct buf *list)
+{
+    unsigned bits = 0;
+    for (size_t i = 0; i < HOSTS; i++)
+        if (rollout_admitted_find(&(struct rollout_admitted){.hosts = buf_bytes(list)}, i + 1))
+            bits |= 1U << i;
+    return bits;
 }
 
 /* Runs one decision, and stores its results as the leader does. Returns a bit for each admitted
@@ -83,18 +98,17 @@ static struct steps_input input_of(struct fleet *fleet)
 static unsigned decide(struct fleet *fleet)
 {
     struct steps_input input = input_of(fleet);
-    unsigned bits = 0;
     losses_review(&fleet->record.losses, &input);
     steps_decide(&input, &fleet->clock, &fleet->health, &fleet->decision);
     fleet->test = fleet->decision.test;
     fleet->record.step = fleet->decision.step;
-    if (fleet->decision.hosts.size)
+    fleet->record.progress = fleet->decision.progress;
+    if (fleet->decision.hosts.size) {
         buf_assign(&fleet->admitted, buf_bytes(&fleet->decision.hosts));
-    buf_release(&fleet->decision.hosts);
-    input.admitted.hosts = buf_bytes(&fleet->admitted);
-    for (size_t i = 0; i < HOSTS; i++)
-        bits |= (rollout_admitted_find(&input.admitted, i + 1) ? 1U : 0) << i;
-    return bits;
+        buf_assign(&fleet->wave, buf_bytes(&fleet->decision.wave));
+    }
+    steps_decision_release(&fleet->decision);
+    return bits_of(&fleet->admitted);
 }
 
 static void disconnect(struct fleet *fleet, size_t host)
@@ -128,6 +142,7 @@ static void begin(struct fleet *fleet, uint64_t content, uint64_t other)
     fleet->clock = (struct steps_clock){.began_ms = fleet->now_ms, .admitted_ms = fleet->now_ms};
     fleet->test = 0;
     buf_clear(&fleet->admitted);
+    buf_clear(&fleet->wave);
     decide(fleet);
 }
 
@@ -953,6 +968,311 @@ static void a_one_shot_host_is_not_admitted_nor_forgiven(void **state)
     assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_LOST);
 }
 
+/* ---- hosts that show a part of the folder ---- */
+
+/* Only h7 and h8 show the folder that the change edits. */
+static void divide_services(struct fleet *fleet)
+{
+    for (size_t i = 0; i < HOSTS; i++)
+        fleet->hosts[i].shown = bytes_of_text(i == 7 || i == 8 ? "/a/web/" : "/a/db/");
+}
+
+static void a_step_needs_a_host_that_shows_the_change(void **state)
+{
+    struct fleet *fleet = *state;
+    divide_services(fleet);
+    /* h3 is of an older release, and h7 proves more. */
+    fleet->hosts[3].shown = fleet->hosts[3].prefix;
+    fleet->hosts[3].may_show_less = true;
+    assert_int_equal(advance(fleet), 1);
+    succeed(fleet, 1);
+    assert_int_equal(advance(fleet), 1 | 1U << 7);
+    assert_int_equal(fleet->decision.step, 0);
+    report(fleet, 7, TARGET, HOOK_SUCCEEDED);
+    assert_int_equal(advance(fleet), 0xf | 1U << 7);
+    assert_int_equal(fleet->decision.step, 1);
+}
+
+static void a_step_waits_for_a_host_that_may_show_the_change(void **state)
+{
+    struct fleet *fleet = *state;
+    divide_services(fleet);
+    disconnect(fleet, 7);
+    disconnect(fleet, 8);
+    fleet->now_ms += STEPS_PATIENCE_MS;
+    advance(fleet);
+    succeed(fleet, 1);
+    assert_int_equal(advance(fleet), 1);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_HOSTS);
+    fleet->hosts[3].shown = fleet->hosts[3].prefix;
+    fleet->hosts[3].may_show_less = true;
+    assert_int_equal(advance(fleet), 1 | 1U << 3);
+}
+
+static void new_times_show_nothing_of_a_change(void **state)
+{
+    struct fleet *fleet = *state;
+    struct history_difference files[] = {
+        {.key = BYTES_LITERAL("/a/db/conf"), .aspects = HISTORY_MTIME},
+        {.key = BYTES_LITERAL("/a/web/conf"), .aspects = HISTORY_CONTENT | HISTORY_MTIME}};
+    extent_release(&fleet->extent);
+    extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
+               &(struct history_result){.differences = files, .count = ARRAY_COUNT(files)});
+    divide_services(fleet);
+    advance(fleet);
+    succeed(fleet, 1);
+    assert_int_equal(advance(fleet), 1 | 1U << 7);
+}
+
+/* ---- waves ---- */
+
+static void set_limit(struct fleet *fleet, uint32_t hosts)
+{
+    set_steps(fleet, "100%");
+    fleet->record.policy.max_parallel = hosts;
+}
+
+static void a_step_admits_its_hosts_in_waves(void **state)
+{
+    struct fleet *fleet = *state;
+    set_limit(fleet, 0);
+    fleet->record.policy.max_parallel_percent = 44; /* 8.8 hosts */
+    assert_int_equal(advance(fleet), 0xff);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_WAVE);
+    assert_int_equal(fleet->decision.progress.queued, 12);
+    succeed(fleet, 7);
+    assert_int_equal(advance(fleet), 0xff);
+    succeed(fleet, 8);
+    assert_int_equal(advance(fleet), 0xffff);
+    assert_int_equal(bits_of(&fleet->wave), 0xff00);
+    succeed(fleet, 16);
+    assert_int_equal(advance(fleet), 0xfffff);
+    succeed(fleet, HOSTS);
+    advance(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+static void a_silent_host_fails_a_last_step_that_has_further_waves(void **state)
+{
+    struct fleet *fleet = *state;
+    set_limit(fleet, 8);
+    advance(fleet);
+    succeed(fleet, 8);
+    disconnect(fleet, 0);
+    assert_int_equal(advance(fleet), 0xff);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(advance(fleet), 0xff);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    struct steps_input input = input_of(fleet);
+    losses_add(&fleet->record.losses, &input);
+    assert_true(rollout_losses_contain(&fleet->record.losses, 1));
+}
+
+static void a_host_with_a_problem_delays_only_its_own_wave(void **state)
+{
+    struct fleet *fleet = *state;
+    set_limit(fleet, 2);
+    assert_int_equal(advance(fleet), 3);
+    report(fleet, 1, TARGET, HOOK_SUCCEEDED);
+    strcpy(fleet->entries[0].report.problem, "no space");
+    fleet->now_ms += WAVES_START_MS + 1;
+    assert_int_equal(advance(fleet), 0xf);
+    report(fleet, 2, TARGET, HOOK_SUCCEEDED);
+    report(fleet, 3, TARGET, HOOK_SUCCEEDED);
+    assert_int_equal(advance(fleet), 0x3f);
+}
+
+static void a_host_that_stops_keeps_its_place_for_a_while(void **state)
+{
+    struct fleet *fleet = *state;
+    set_limit(fleet, 2);
+    advance(fleet);
+    succeed(fleet, 1);
+    fleet->entries[1].report.has_stopped = true;
+    disconnect(fleet, 1);
+    assert_int_equal(advance(fleet), 3);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(advance(fleet), 0xf);
+}
+
+static void hosts_that_return_before_the_confirmation_get_waves(void **state)
+{
+    struct fleet *fleet = *state;
+    set_limit(fleet, 18);
+    disconnect(fleet, 18);
+    disconnect(fleet, 19);
+    fleet->now_ms += STEPS_PATIENCE_MS;
+    advance(fleet);
+    succeed(fleet, 18);
+    decide(fleet); /* it requests the final test */
+    fleet->record.policy.max_parallel = 1;
+    fleet->hosts[18].presence.is_connected = fleet->hosts[19].presence.is_connected = true;
+    assert_int_equal(advance(fleet), 0x7ffff);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+}
+
+static void a_promotion_has_waves_but_no_bakes_or_failures(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.bake_ms = 1000;
+    fleet->record.policy.max_parallel = 10;
+    fleet->record.is_promoted = true;
+    report(fleet, 19, BASE, HOOK_FAILED);
+    assert_int_equal(decide(fleet), 0x803ff);
+    for (size_t i = 0; i < 9; i++)
+        report(fleet, i, TARGET, HOOK_FAILED);
+    assert_int_equal(decide(fleet), 0x803ff);
+    fleet->now_ms += WAVES_START_MS + 1; /* h9 never begins */
+    for (size_t i = 0; i < HOSTS; i++)
+        fleet->entries[i].report.tested = fleet->test;
+    assert_int_equal(decide(fleet), 0xfffff);
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+    succeed(fleet, 19);
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+/* ---- pauses ---- */
+
+static void a_pause_admits_and_confirms_nothing(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "1,100%");
+    const unsigned before[] = {0, 1, 0xfffff};
+    for (size_t i = 0; i < ARRAY_COUNT(before); i++) {
+        fleet->is_paused = true;
+        assert_int_equal(advance(fleet), before[i]);
+        assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+        fleet->is_paused = false;
+        advance(fleet);
+        succeed(fleet, i ? HOSTS : 1);
+    }
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
+static void a_paused_attempt_can_fail(void **state)
+{
+    struct fleet *fleet = *state;
+    advance(fleet);
+    fleet->is_paused = true;
+    report(fleet, 0, TARGET, HOOK_FAILED);
+    advance(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+}
+
+/* ---- ways back ---- */
+
+/* Ends the attempt with h0 to h3 admitted, and h3 as its last wave. Only the first count of them
+ * have reported their success. */
+static void turn_back(struct fleet *fleet, size_t count)
+{
+    set_limit(fleet, 1);
+    for (size_t i = 0; i <= 3; i++) {
+        succeed(fleet, i);
+        advance(fleet);
+    }
+    succeed(fleet, count);
+    fleet->record.returned = TARGET + 1;
+    fleet->record.way_back.listed = fleet->revision;
+    fleet->test++;
+    fleet->times = (struct wave_times){.wave_ms = fleet->now_ms};
+}
+
+/* Runs one decision of the way back, and stores it. Returns a bit for each host that it keeps. */
+static unsigned go_back(struct fleet *fleet)
+{
+    struct steps_input input = input_of(fleet);
+    struct way_back_decision decision;
+    waves_go_back(&input, fleet->times, &decision);
+    if (bits_of(&decision.wave) != bits_of(&fleet->wave))
+        fleet->times.wave_ms = fleet->now_ms;
+    buf_release(&fleet->admitted);
+    buf_release(&fleet->wave);
+    fleet->admitted = decision.hosts;
+    fleet->wave = decision.wave;
+    fleet->record.way_back.left = decision.left;
+    if (decision.is_over)
+        fleet->record.way_back = (struct rollout_way_back){0};
+    return decision.is_over ? 0 : bits_of(&fleet->admitted);
+}
+
+static void report_return(struct fleet *fleet, size_t host, enum hook_outcome outcome)
+{
+    report(fleet, host, TARGET + 1, outcome);
+    fleet->entries[host].report.returned_to = BASE;
+}
+
+static void a_way_back_waits_for_each_result(void **state)
+{
+    struct fleet *fleet = *state;
+    turn_back(fleet, 3);
+    assert_int_equal(go_back(fleet), 0xf); /* h3 may still be restarting */
+    succeed(fleet, 4);
+    for (size_t i = 0; i <= 3; i++) {
+        unsigned kept = 0xfU & ~((2U << i) - 1);
+        assert_int_equal(go_back(fleet), kept);
+        report_return(fleet, i, HOOK_SUCCEEDED);
+        fleet->entries[i].report.hook.last = TARGET;
+        assert_int_equal(go_back(fleet), kept);
+        assert_int_equal(fleet->record.way_back.left, 4 - i);
+        report_return(fleet, i, i == 1 ? HOOK_FAILED : HOOK_SUCCEEDED);
+    }
+    go_back(fleet);
+    assert_false(rollout_is_going_back(&fleet->record));
+}
+
+static void hosts_with_nothing_to_lose_need_no_wave(void **state)
+{
+    struct fleet *fleet = *state;
+    turn_back(fleet, 3);
+    report(fleet, 1, TARGET, HOOK_FAILED);
+    report_return(fleet, 2, HOOK_SUCCEEDED);
+    assert_int_equal(go_back(fleet), 1 | 1U << 3);
+    fleet->entries[3].report.tested = fleet->test; /* the target has never reached it */
+    assert_int_equal(go_back(fleet), 0);
+    assert_int_equal(bits_of(&fleet->wave), 1);
+}
+
+static void a_host_loses_its_place_on_the_way_back(void **state)
+{
+    struct fleet *fleet = *state;
+    turn_back(fleet, 4);
+    assert_int_equal(go_back(fleet), 0xe);
+    disconnect(fleet, 0);
+    fleet->now_ms += STEPS_PATIENCE_MS;
+    assert_int_equal(go_back(fleet), 0xe);
+    fleet->now_ms++;
+    assert_int_equal(go_back(fleet), 0xc);
+    fleet->now_ms += WAVES_START_MS;
+    assert_int_equal(go_back(fleet), 0xc);
+    fleet->now_ms++;
+    fleet->entries[1].report.hook.is_running = true;
+    assert_int_equal(go_back(fleet), 0xc);
+    fleet->entries[1].report.hook.is_running = false;
+    assert_int_equal(go_back(fleet), 0x8);
+}
+
+static void absent_hosts_go_back_last(void **state)
+{
+    struct fleet *fleet = *state;
+    turn_back(fleet, 4);
+    for (size_t i = 0; i < 3; i++)
+        disconnect(fleet, i);
+    assert_int_equal(go_back(fleet), 7);
+    report_return(fleet, 3, HOOK_SUCCEEDED);
+    assert_int_equal(go_back(fleet), 7);
+    fleet->hosts[1].presence.is_connected = true;
+    assert_int_equal(go_back(fleet), 5);
+    report_return(fleet, 1, HOOK_SUCCEEDED);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    fleet->times.watched_ms = fleet->now_ms; /* a new leader */
+    assert_int_equal(go_back(fleet), 5);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    go_back(fleet);
+    assert_false(rollout_is_going_back(&fleet->record));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1006,6 +1326,21 @@ int main(void)
         WITH_FLEET(a_sync_client_that_cannot_install_is_not_replaced),
         WITH_FLEET(only_a_step_with_an_affected_host_bakes),
         WITH_FLEET(a_one_shot_host_is_not_admitted_nor_forgiven),
+        WITH_FLEET(a_step_needs_a_host_that_shows_the_change),
+        WITH_FLEET(a_step_waits_for_a_host_that_may_show_the_change),
+        WITH_FLEET(new_times_show_nothing_of_a_change),
+        WITH_FLEET(a_step_admits_its_hosts_in_waves),
+        WITH_FLEET(a_silent_host_fails_a_last_step_that_has_further_waves),
+        WITH_FLEET(a_host_with_a_problem_delays_only_its_own_wave),
+        WITH_FLEET(a_host_that_stops_keeps_its_place_for_a_while),
+        WITH_FLEET(hosts_that_return_before_the_confirmation_get_waves),
+        WITH_FLEET(a_promotion_has_waves_but_no_bakes_or_failures),
+        WITH_FLEET(a_pause_admits_and_confirms_nothing),
+        WITH_FLEET(a_paused_attempt_can_fail),
+        WITH_FLEET(a_way_back_waits_for_each_result),
+        WITH_FLEET(hosts_with_nothing_to_lose_need_no_wave),
+        WITH_FLEET(a_host_loses_its_place_on_the_way_back),
+        WITH_FLEET(absent_hosts_go_back_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
