@@ -269,6 +269,7 @@ SHORT_TESTS = \
 	tests/script/publish-nginx \
 	tests/script/publish-pages \
 	tests/script/publish-parts \
+	tests/script/publish-pause \
 	tests/script/publish-rules \
 	tests/script/publish-safeguards \
 	tests/script/raft-conformance.sh \
