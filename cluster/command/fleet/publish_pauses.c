@@ -3,18 +3,6 @@
 #include "cluster/command/cmd.h"
 #include "proto/rollout_pause.h"
 
-enum err_code publish_pauses_read(struct client *client, struct buf *ret, struct err *err)
-{
-    struct socket_request request = {.kind = SOCKET_RANGE,
-                                     .range.key = BYTES_LITERAL(ROLLOUT_PAUSED_KEY)};
-    struct socket_response response;
-    enum err_code code = client_call(client, &request, &response, err);
-    buf_clear(ret);
-    if (!code && response.result.range.count)
-        buf_append(ret, response.result.range.items[0].value);
-    return code;
-}
-
 /* Reads the next pause whose folder plan changes. */
 static bool next_affected(struct cursor *pauses, const struct publish_plan *plan,
                           struct rollout_pause *ret)

@@ -9,8 +9,6 @@
 #include "cluster/command/fleet/publish_plan.h"
 #include "cluster/command/history/invocation.h"
 
-/* Replaces ret by the list. Errors: those of client_call. */
-enum err_code publish_pauses_read(struct client *client, struct buf *ret, struct err *err) MUST_USE;
 /* Errors: DENIED if plan is a credential's, and changes a paused folder. */
 enum err_code publish_pauses_check(struct bytes pauses, const struct publish_plan *plan,
                                    struct err *err) MUST_USE;
