@@ -50,7 +50,11 @@ tests_fuzz_fuzz_publisher_SOURCES = tests/fuzz/fuzz_publisher.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_publisher_LDADD = $(CLUSTER_LDADD)
 tests_fuzz_fuzz_publisher_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
-EXTRA_DIST += tests/script/nginx_load.py
+EXTRA_DIST += tests/script/nginx_load.py tests/script/nginx_poll.py tests/script/rollout-waves
+
+.PHONY: waves-check
+waves-check: concordfs
+	$(isolated) --network $(abs_top_srcdir)/tests/script/rollout-waves
 
 FUZZ += tests/fuzz/fuzz_steps
 tests_fuzz_fuzz_steps_SOURCES = tests/fuzz/fuzz_steps.c $(FUZZ_MAIN)
