@@ -65,7 +65,7 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/released/64a29e46.tar.xz tests/released/7e4bf599.tar.xz \
 	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
-	tests/mount/upgrade-low-level \
+	tests/mount/upgrade-low-level tests/mount/upgrade-rollout \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
 	tests/mount/namespaces.py tests/mount/claim.py tests/mount/connections.py tests/mount/kept.py \
 	tests/mount/permissions.py tests/mount/shared_maps.py
@@ -123,6 +123,7 @@ upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS) upgrade-check-certificate
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-low-level $$old && \
+	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-rollout $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-sync $$old || exit 1; \
 	done
 
