@@ -276,8 +276,8 @@ struct rollout_repeats {
  * its wave, a host stays in admitted/FOLDER, and keeps the target. A way back can last through any
  * state but ENDED. Meanwhile base is set, no host is admitted, and nothing is confirmed. */
 struct rollout_way_back {
-    /* The revision of the attempt's last list of admitted hosts. An older copy of that list may lack
-     * hosts. 0: there is no way back, and the other fields are 0 too. */
+    /* The revision of the attempt's last list of admitted hosts. An older copy of that list may
+     * lack hosts. 0: there is no way back, and the other fields are 0 too. */
     kv_rev listed;
     uint32_t total; /* hosts that the attempt had admitted */
     uint32_t left;  /* those that wait for their wave, or are in the current one */
@@ -288,7 +288,7 @@ struct rollout_record {
     struct rollout_policy policy;
     enum rollout_request request;
     /* Level 9. The request, ABORT or PROMOTE, ignores the limit. During a way back, such an ABORT
-     * only releases the remaining hosts. It is cleared with the request. UNSET is always at once. */
+     * only releases the remaining hosts. It ends with the request. UNSET is always at once. */
     bool is_at_once;
     enum rollout_state state;
     /* No host is sent an older state. A new record has the cluster's newest revision here, its

@@ -52,6 +52,7 @@ libcluster_a_SOURCES += \
 	cluster/fleet/rollout/rollouts.c cluster/fleet/rollout/rollouts.h \
 	cluster/fleet/rollout/roster.c cluster/fleet/rollout/roster.h \
 	cluster/fleet/rollout/steps.c cluster/fleet/rollout/steps.h \
+	cluster/fleet/rollout/admission.c cluster/fleet/rollout/admission.h \
 	cluster/fleet/rollout/census.c cluster/fleet/rollout/census.h \
 	cluster/fleet/rollout/losses.c cluster/fleet/rollout/losses.h \
 	cluster/fleet/rollout/outages.c cluster/fleet/rollout/outages.h \

@@ -8,8 +8,8 @@
  * An inconclusive failure (steps.h) leads straight to IDLE, and leaves the folder as it is.
  *
  * Under a limit, a promoted attempt stays RUNNING for its waves. The hosts of one that ends
- * unconfirmed are released in waves too (waves.h). That way back runs beside the states. Until it is
- * over, waiting changes get no attempt, no host is admitted, and a restored folder stays UNDOING.
+ * unconfirmed are released in waves too (waves.h). That way back runs beside the states. Until it
+ * ends, waiting changes get no attempt, no host is admitted, and a restored folder stays UNDOING.
  *
  * A rollout that cannot tell anything about its target takes the changes that wait, too: if it has
  * no host, is blocked, waits for a file, has only swap files, or has lost its target to a

@@ -1,6 +1,6 @@
 /* Limits how many hosts change together (rollout_policy.max_parallel). A *wave* is a set of hosts
- * that are admitted, or released from an ended attempt, in one write. It is stored with the admitted
- * hosts, so a new leader only restarts the timers.
+ * that are admitted, or released from an ended attempt, in one write. It is stored with the
+ * admitted hosts, so a new leader only restarts the timers.
  *
  *   W1  A wave has at most waves_size hosts, and begins when no host of the last one is changing.
  *       That also holds where the direction turns.
