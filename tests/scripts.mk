@@ -279,7 +279,9 @@ SHORT_TESTS = \
 	tests/script/right-cluster \
 	tests/script/rollout-pins \
 	tests/script/rollout-reboot \
+	tests/script/rollout-pause \
 	tests/script/rollout-restart \
+	tests/script/rollout-wave-commands \
 	tests/script/socket \
 	tests/script/sync-command \
 	tests/script/sync-dry-run \

@@ -16,6 +16,7 @@ prepare() { until_true "$*" "$program" "$@" --data "$(data_of a)"; }
 prepare put /app/port 1
 prepare put /app/port 2
 prepare rollout set /staged
+prepare rollout pause /staged -m why
 prepare host invite web --prefix /app/
 prepare host invite ci --prefix /app/ --publish --ttl 90d
 

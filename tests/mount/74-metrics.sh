@@ -31,6 +31,9 @@ put() { "$program" put --data "$(data_of a)" "$@" >"$work/out"; }
 "$program" rollout set --data "$(data_of a)" '/odd "name"' >"$work/out" 2>&1
 has_rollouts() { scrape "$1" | grep -F 'concordfs_rollout_steps{folder="/odd%20%22name%22/"} 3'; }
 for name in a b c; do until_true "the policy in the metrics of $name" has_rollouts "$name"; done
+"$program" rollout pause --data "$(data_of a)" '/odd "name"' -m why >"$work/out" 2>&1
+has_pause() { scrape "$1" | grep '^concordfs_rollout_paused_timestamp_seconds{folder="/odd%20%22name%22/"} [1-9]'; }
+for name in a b c; do until_true "the pause in the metrics of $name" has_pause "$name"; done
 "$program" host invite --data "$(data_of a)" ci --prefix /app/ --publish --ttl 90d >"$work/out" 2>&1
 has_credential() { scrape "$1" | grep '^concordfs_expiry_timestamp_seconds{kind="credential"'; }
 for name in a b c; do until_true "the credential in the metrics of $name" has_credential "$name"; done

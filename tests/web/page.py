@@ -507,6 +507,16 @@ class Test:
         self.run("rollout", "abort", "/app")
         self.run("wait")
 
+    def shows_a_pause(self) -> None:
+        self.run("rollout", "pause", "/other", "-m", HTML)
+        page = self.open("cluster")
+        page.wait_for(".problems li", "Paused: /other/ by", HTML)
+        assert not page.texts("main img, main script")
+        page = self.open("hosts")
+        page.wait_for(".card", "Rollouts of /other/", HTML, "concordfs rollout resume /other/ --data")
+        assert not page.texts("main img, main script")
+        self.run("rollout", "resume", "/other")
+
     def shows_a_disconnected_host(self) -> None:
         # Kill the keeper first, or it would restart the daemon. The socket tells the daemon's pid.
         kill_keeper(self.work / "web1")
@@ -610,6 +620,7 @@ def main() -> None:
             test.shows_a_failed_command,
             test.shows_rollouts,
             test.explains_a_waiting_rollout,
+            test.shows_a_pause,
             test.fits_a_narrow_window,
             test.warns_of_locked_out_hosts,
             test.shows_a_warning,

@@ -144,11 +144,12 @@ static void print_json(struct rollout_command *command, const struct rollout_vie
     const struct roster_view *hosts = hosts_for_percentage(command, &view->record);
     struct rollout_advice advice;
     struct rollout_pause pause;
+    kv_rev promoted = last_promoted(&view->record);
     struct json_t *json = fleet_json_rollout(
         view, bytes_of_text(rollout_path(invocation, view->folder)), clock_wall_ns(clock_system()));
     add_files(invocation, view, view->revision, "unconfirmed", json);
     if (order && order->request == ROLLOUT_REQUEST_PROMOTE)
-        add_files(invocation, &order->before, last_promoted(&view->record), "promoted", json);
+        add_files(invocation, &order->before, promoted, "promoted", json);
     if (order && order->request == ROLLOUT_REQUEST_RESTART)
         pack_add(json, "{sb}", "restarted", order->was_needed);
     if (hosts)

@@ -1,7 +1,8 @@
 #include "cluster/fleet/rollout/wait_timer.h"
 
+#include "cluster/fleet/rollout/waves.h"
+
 #define NEW_FILE_MS 60000
-#define WAVE_MS 150000 /* for which a host keeps its place without starting its hook */
 
 static struct wait_position position_of(const struct rollout_record *record)
 {
@@ -63,7 +64,7 @@ static int64_t allowance_ms(const struct rollout_record *record)
         record->state == ROLLOUT_RUNNING && (record->progress.wait == ROLLOUT_WAIT_WAVE ||
                                              record->progress.wait == ROLLOUT_WAIT_RESULTS);
     if (rollout_is_going_back(record) || (awaits_results && rollout_policy_has_limit(policy)))
-        return WAVE_MS;
+        return WAVES_START_MS;
     if (record->state != ROLLOUT_RUNNING)
         return 0;
     if (record->progress.wait == ROLLOUT_WAIT_BAKE)

@@ -1,5 +1,6 @@
 /* When a wait under a policy times out by default. */
 #include "cluster/fleet/rollout/wait_timer.h"
+#include "cluster/fleet/rollout/waves.h"
 #include "tests/test.h"
 
 #define TIMEOUT_S (WAIT_TIMER_MS / 1000)
@@ -90,12 +91,62 @@ static void timed_waits_postpone_the_timeout_but_not_for_ever(void **state)
     assert_int_equal(timeout_s(play_new_files), 59 + TIMEOUT_S);
 }
 
+#define HOSTS 10
+#define WAVE_S 200 /* more than the timeout: a silent host has held each wave up */
+#define WAVE_ALLOWANCE_S (WAVES_START_MS / 1000)
+#define PASS_S (HOSTS * WAVE_S)
+
+/* Even passes take an attempt to all hosts, and odd ones take them back. */
+static void play_endless_waves(struct rollout_record *record, int second)
+{
+    int pass = second / PASS_S;
+    uint32_t done = (uint32_t)(second % PASS_S / WAVE_S);
+    record->policy.max_parallel = 1;
+    if (pass % 2) {
+        record->state = ROLLOUT_IDLE;
+        record->way_back =
+            (struct rollout_way_back){.listed = pass, .total = HOSTS, .left = HOSTS - done};
+    } else {
+        record->target = pass + 1;
+        record->progress = (struct rollout_progress){
+            .wait = ROLLOUT_WAIT_WAVE, .admitted = done + 1, .applied = done};
+    }
+}
+
+static void play_stuck_way_back(struct rollout_record *record, int second)
+{
+    int last_s = 2 * PASS_S - WAVE_S;
+    play_endless_waves(record, second < last_s ? second : last_s);
+    if (rollout_is_going_back(record)) {
+        record->state = ROLLOUT_UNDOING;
+        record->progress.wait = ROLLOUT_WAIT_WAY_BACK;
+    }
+}
+
+static void play_pause(struct rollout_record *record, int second)
+{
+    (void)second;
+    record->policy.max_parallel = 1;
+    record->progress.wait = ROLLOUT_WAIT_PAUSED;
+}
+
+static void waves_are_progress_in_both_directions_but_not_for_ever(void **state)
+{
+    (void)state;
+    int after_last_wave_s = -WAVE_S + WAVE_ALLOWANCE_S - 1 + TIMEOUT_S;
+    assert_int_equal(timeout_s(play_stuck_way_back), 2 * PASS_S + after_last_wave_s);
+    assert_int_equal(timeout_s(play_endless_waves),
+                     2 * (1 + WAIT_TIMER_ATTEMPTS) * PASS_S + after_last_wave_s);
+    assert_int_equal(timeout_s(play_pause), TIMEOUT_S);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_restart_is_no_progress),
         cmocka_unit_test(each_new_point_is_progress),
         cmocka_unit_test(timed_waits_postpone_the_timeout_but_not_for_ever),
+        cmocka_unit_test(waves_are_progress_in_both_directions_but_not_for_ever),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

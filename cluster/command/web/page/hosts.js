@@ -11,8 +11,11 @@ const STATES = ["failed", "locked-out", "late", "absent", "disconnected", "held"
 const RARE_STATES = ["locked-out", "disconnected", "held"];
 const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
 // The state of a rollout borrows the colour of a host's state. Those that are missing here look like "held".
-const ROLLOUT_BADGES = new Map([["confirmed", "applied"], ["no_hosts", "late"], ["undoing", "failed"],
-  ["failed", "failed"], ["blocked", "failed"], ["ended", "absent"]]);
+const ROLLOUT_BADGES = new Map([
+    [ "confirmed", "applied" ], [ "no_hosts", "late" ], [ "undoing", "failed" ],
+    [ "failed", "failed" ], [ "blocked", "failed" ], [ "paused", "late" ], [ "going_back", "late" ],
+    [ "ended", "absent" ]
+]);
 
 /**
  * Keeps the order in which the values first occur.
@@ -136,8 +139,10 @@ export const hosts = {
         buttonLink("cluster", {}, "See what is missing"));
     const response = await request("hosts", {}, context);
     response.hosts.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
-    const rollouts = response.rollouts.filter(rollout => rollout.policy || rollout.results.length)
-      .map(rollout => rolloutCard(rollout, response.hosts));
+    const rollouts =
+        response.rollouts
+            .filter(({policy, results, notes}) => policy || results.length || notes.length)
+            .map(rollout => rolloutCard(rollout, response.hosts));
     if (!response.hosts.length)
       return [rollouts, state("There are no hosts yet",
         "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",

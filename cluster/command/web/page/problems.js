@@ -59,11 +59,14 @@ export function problemsOfHosts(status, hosts) {
 export const problemsOfRollouts = rollouts => rollouts.flatMap(({folder, state, progress, notes, results: [last]}) => {
   const name = decode(folder) || "all keys", link = address("hosts", {});
   const isRecent = last && last.hasFailed && Date.now() - Number(last.time) < RECENT_FAILURE_MS;
-  const advice = state === "undoing" ? progress.split("\n")[0]
-    : state === "failed" || isRecent ? last && last.text : "";
+  const advice = state === "undoing" || state === "going_back" ? progress.split("\n")[0]
+                 : state === "failed" || isRecent              ? last && last.text
+                                                               : "";
+  const verb = state === "going_back" ? "was stopped" : "has failed";
   return [
-    ...notes.filter(note => note.isProblem).map(({reason, isUrgent, remedies}) =>
-      ({isUrgent, text: `Rollouts of ${name}: ${reason}.`, remedies, link})),
-    ...advice ? [{isUrgent: false, text: `A rollout of ${name} has failed.`, advice, link}] : [],
+      ...notes.filter(note => note.isProblem)
+          .map(({reason, isUrgent, remedies}) =>
+                   ({isUrgent, text : `Rollouts of ${name}: ${reason}.`, remedies, link})),
+      ...advice ? [ {isUrgent : false, text : `A rollout of ${name} ${verb}.`, advice, link} ] : [],
   ];
 });
