@@ -8,6 +8,8 @@ def until_output(command: str, lines: int = 1) -> str:
     """Returns a command that runs one which does not end, until that has printed some lines."""
     return f"coproc {{ exec {command}; }}; head -n {lines} <&$COPROC; kill $COPROC_PID; wait"
 
+PAUSES_MAX = 64
+
 
 @group(10000, "keys")
 def keys(w: World, n: int) -> None:
@@ -44,8 +46,12 @@ def records(w: World, n: int) -> None:
     w.row("host invite", LINEAR, loop(n, "$P host invite --data m g$i --prefix /g$i/"))
     w.row("host invitations", LINEAR, "$P host invitations --data m", 3)
     w.row("rollout set, n/10 times", LINEAR, loop(max(1, n // 10), "mkdir m/g$i; $P rollout set m/g$i"))
+    pauses = min(max(1, n // 10), PAUSES_MAX)
+    w.row("rollout pause, n/10 times", LINEAR, loop(pauses, "$P rollout pause m/g$i -m incident"))
     w.row("rollout status of all", LINEAR, "$P rollout status --data m", 3)
     w.row("100 saves beside them", FLAT, loop(100, "echo $i >m/file"), 3)
+    w.row("rollout resume, n/10 times", LINEAR, loop(pauses, "$P rollout resume m/g$i"))
+    w.row("host invite --read-only", FLAT, "$P host invite --data m ci --prefix /g1/ --publish --read-only", 3)
 
 
 @group(2000, "files on a member that is managed")

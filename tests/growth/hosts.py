@@ -20,6 +20,10 @@ PINS_ALL = "a rollout pins its whole folder"
 NUMBERS = itertools.count(1)
 
 
+def fails(command: str) -> str:
+    return f"if {command}; then exit 1; fi"
+
+
 def start(w: World, options: str = "") -> None:
     """Starts a member, and publishes the folder local."""
     w.start(f"{PEERS} --listen-hosts 127.0.0.1:2382 {options}")
@@ -66,7 +70,8 @@ def scanning_rows(w: World, kinds: dict[str, str], mode: int = 0o755) -> None:
 def publish(w: World, n: int) -> None:
     start(w)
     make_tree("local", n)
-    w.sh("umask 077; $P host invite ci --data m --prefix /app/ --publish >credential")
+    w.sh("umask 077; $P host invite ci --data m --prefix /app/ --publish >credential\n"
+         "$P host invite preview --data m --prefix /app/ --publish --read-only >read-only")
     w.row("publish, first", LINEAR, "$P publish local m/app")
     w.row("publish, no change", LINEAR, "$P publish local m/app", 2)
     w.row("publish, one change", LINEAR, f"{EDIT}; $P publish local m/app", 3)
@@ -80,6 +85,13 @@ def publish(w: World, n: int) -> None:
     writes = field(member, "io", "syscw")
     w.sh(remote)
     w.count("publish --join: writes of the member, plus 100", FLAT, field(member, "io", "syscw") - writes + 100)
+    w.row("publish --dry-run, read-only", LINEAR, f"{EDIT}; $P publish --join read-only --dry-run local /app", 2)
+    w.sh("mkdir local/paused; $P publish local m/app; $P rollout pause m/app/paused -m incident")
+    w.row("publish --join, above a pause", LINEAR, remote, 2)
+    w.row("rollout pause", FLAT, "$P rollout pause m/app -m incident")
+    w.row("publish --join that a pause refuses", LINEAR, f"{EDIT}; {fails('$P publish --join credential local /app')}", 2)
+    w.row("rollout resume", FLAT, "$P rollout resume m/app")
+    w.sh("$P rollout resume m/app/paused; $P publish local m/app")
     w.sh("sed -i s/option_5/five/ local/*/*[05]0.conf")
     w.row("publish, 2 % changed", LINEAR, "$P publish local m/app")
     # The three lists of the history read the whole of each command that they show.
@@ -153,10 +165,10 @@ def rollouts(w: World, n: int) -> None:
     member = {"m": "member"}
     w.row("publish --wait", LINEAR, f"{EDIT}; $P publish --wait local m/app", 2)
     w.row_of_each(hosts, "publish --rollback that fails", FLAT,
-                  f"touch local/bad; if $P publish --rollback local m/app; then exit 1; fi; {WAIT}; {REST}", 2)
+                  f"touch local/bad; {fails('$P publish --rollback local m/app')}; {WAIT}; {REST}", 2)
     w.sh(f"$P rollout set m/app --steps 100% --bake 0; {WAIT}")
     good = f"{SAVE}; {WAIT}; {REST}"
-    bad = f"touch m/app/bad; if {WAIT}; then exit 1; fi; {REST}; {WAIT}"
+    bad = f"touch m/app/bad; {fails(WAIT)}; {REST}; {WAIT}"
     w.row_of_each(hosts, "a rollout", FLAT, good, 2)
     quota = quota_kib()
     w.row_of_each(member, "a rollout", FLAT.known(PINS_ALL), good)
@@ -175,6 +187,25 @@ def bursts(w: World, n: int) -> None:
     w.row_of_each(daemons, "rm -r", Limit(40), f"rm -r m/app/copied; {WAIT}")
     w.sh(f"$P publish new m/outside; $P rollout set m/app --steps 100% --bake 0; {WAIT}")
     w.row_of_each(daemons, "a new folder in a rollout", LINEAR, f"mv m/outside m/app/new; {SAVE}; {WAIT}")
+
+
+def wave_rows(w: World, n: int) -> None:
+    """The limit is a percentage, so the number of waves is the same at both sizes."""
+    def bake_on(count: int) -> None:
+        w.sh(f"{SAVE}; timeout 300 bash -c "
+             f"'until $P rollout status m/app | grep \"on {count} of {n} hosts; baking\"; do sleep 0.5; done'")
+    w.sh(f"{WAIT}; $P rollout set m/app --max-parallel 20%")
+    w.row("a rollout in waves", LINEAR, f"{SAVE}; {WAIT}")
+    w.sh("$P rollout set m/app --steps 100% --bake 1h")
+    for option in "", " --at-once":
+        bake_on(n)
+        w.row(f"rollout abort{option}, with a limit", LINEAR, f"$P rollout abort{option} m/app; {WAIT}")
+    w.sh("$P rollout set m/app --steps 1,100%")
+    for option in "", " --at-once":
+        bake_on(1)
+        w.row(f"rollout promote{option}, with a limit", LINEAR, f"$P rollout promote{option} m/app; {WAIT}")
+    bake_on(1)
+    w.row("rollout pause and resume", LINEAR, "$P rollout pause m/app -m incident; $P rollout resume m/app", 3)
 
 
 @group(100, "simulated hosts")
@@ -201,7 +232,7 @@ def fleet(w: World, n: int) -> None:
         web_rows(w, {"hosts": LINEAR, "status": FLAT})
         w.sh("$P rollout set m/app --steps 1,10%,100% --bake 0")
         w.row("a rollout of three steps", LINEAR, f"{SAVE}; {WAIT}", 3)
-        w.row("a rollout that fails on the last host", LINEAR,
-              f"echo -n broken >m/app/changed; if {WAIT}; then exit 1; fi")
+        w.row("a rollout that fails on the last host", LINEAR, f"echo -n broken >m/app/changed; {fails(WAIT)}")
+        wave_rows(w, n)
         w.row("host revoke --group", LINEAR, "$P host revoke --data m --group web")
         generator.kill()
