@@ -425,7 +425,7 @@ struct rollout_admitted {
     kv_rev target;
     struct bytes hosts; /* each: the number, big-endian, and enum rollout_admission */
     /* The test that hosts are asked for (host_report.h). It rises when an attempt begins,
-     * with no hosts yet, after each bake, and when a way back begins. */
+     * with no hosts yet, after each bake, and at times on a way back. */
     uint64_t test;
     /* Level 9, under a limit: the hosts that were last admitted or released together, in the format
      * of hosts. */

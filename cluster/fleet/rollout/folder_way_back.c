@@ -7,13 +7,10 @@
 
 void folder_begin_way_back(struct work *work, const struct rollout_admitted *admitted)
 {
-    struct rollout_admitted list = *admitted;
-    uint32_t count = (uint32_t)(list.hosts.size / ROLLOUT_ADMISSION_SIZE);
+    uint32_t count = (uint32_t)(admitted->hosts.size / ROLLOUT_ADMISSION_SIZE);
     CHECK(count && !rollout_is_going_back(&work->record));
     work->record.way_back = (struct rollout_way_back){
         .listed = work->stored->admitted->mod_revision, .total = count, .left = count};
-    list.test = steps_next_test(work->stored->revision);
-    folder_put_admitted(work->folder, &list);
 }
 
 void folder_end_way_back(struct work *work)
@@ -34,6 +31,7 @@ static void store_decision(struct work *work, struct rollout_admitted list,
     way_back->left = decision->left < way_back->total ? decision->left : way_back->total;
     list.hosts = buf_bytes(&decision->hosts);
     list.wave = buf_bytes(&decision->wave);
+    list.test = decision->test;
     if (has_released)
         folder_put_admitted(work->folder, &list);
     if (has_released || folder_is_progress_due(work))
@@ -53,7 +51,8 @@ void folder_work_way_back(struct work *work)
     }
     if (!input.roster)
         return;
-    folder_observe(work, &folder->wave, hash_bytes(input.admitted.test, input.admitted.wave));
+    folder_observe(work, &folder->wave,
+                   hash_bytes((uint64_t)input.admitted.target, input.admitted.wave));
     waves_go_back(&input, (struct wave_times){folder->created_ms, folder->wave.since_ms},
                   &decision);
     if (decision.is_over)

@@ -47,13 +47,12 @@ static bool has_returned(const struct steps_input *input, const struct host_repo
     return report->returned_to && report->revision > input->admitted.target;
 }
 
-/* Returns true if the attempt has ended before its target reached the host. Only the answer to the
- * test of the way back tells that, because an earlier report may precede the target's arrival. */
-static bool was_spared(const struct steps_input *input, const struct host_report *report)
+/* Returns true if the host does not show the target yet. It may be checking it, or never get it. */
+static bool is_unreached(const struct steps_input *input, const struct roster_host *host)
 {
-    bool has_confirmed_files = report->returned_to || report->revision <= input->record->base;
-    return rollout_is_going_back(input->record) && report->tested == input->admitted.test &&
-           has_confirmed_files && !has_returned(input, report);
+    const struct host_report *report = host ? report_of(input, host) : NULL;
+    return report && !has_returned(input, report) &&
+           (report->returned_to || report->revision <= input->record->base);
 }
 
 /* Returns true if the host has finished its change: to the target while it is listed, and otherwise
@@ -66,12 +65,12 @@ static bool has_result(const struct steps_input *input, const struct roster_host
         return false;
     if (has_returned(input, report))
         return report->hook.outcome == HOOK_NONE || report->hook.last >= report->revision;
-    if (was_spared(input, report))
-        return true;
-    if (!rollout_admitted_find(&input->admitted, host->number))
-        return report->rejection.outcome == HOOK_FAILED && report->rejection.last > change.revision;
-    return standing_of(&host->presence, &change) == STANDING_APPLIED ||
-           census_failure(input, host, change.revision);
+    if (rollout_admitted_find(&input->admitted, host->number))
+        return standing_of(&host->presence, &change) == STANDING_APPLIED ||
+               census_failure(input, host, change.revision);
+    bool rejects_return =
+        report->rejection.outcome == HOOK_FAILED && report->rejection.last > change.revision;
+    return rejects_return || (is_unreached(input, host) && report->tested == input->admitted.test);
 }
 
 static bool is_within_patience(const struct steps_input *input, struct wave_times times,
@@ -117,7 +116,15 @@ static bool has_nothing_to_lose(const struct steps_input *input, const struct ro
         return false;
     bool is_unaffected = report->revision >= input->admitted.target && report->output_changed &&
                          report->output_changed <= input->record->base;
-    return is_unaffected || has_returned(input, report) || was_spared(input, report);
+    return is_unaffected || has_returned(input, report);
+}
+
+/* A host that the last wave was about to change keeps its place in it (W6). */
+static bool is_released_at_once(const struct steps_input *input, const struct roster_host *host)
+{
+    struct rollout_admitted wave = {.hosts = input->admitted.wave};
+    return has_nothing_to_lose(input, host) ||
+           (is_unreached(input, host) && rollout_admitted_find(&wave, host->number));
 }
 
 static bool can_return(const struct roster_host *host)
@@ -146,6 +153,8 @@ static void begin_wave(const struct steps_input *input, struct wave_times times,
         const struct roster_host *host = host_at(input, listed, i);
         bool is_released = can_return(host) && count_of(buf_bytes(&ret->wave)) < size;
         buf_append(is_released ? &ret->wave : &ret->hosts, entry_at(listed, i));
+        if (is_released && is_unreached(input, host))
+            ret->test = steps_next_test(input->revision);
         awaits_host |= !can_return(host) && is_awaited(input, times, host);
     }
     ret->is_over = !ret->wave.size && !awaits_host;
@@ -177,10 +186,15 @@ void waves_go_back(const struct steps_input *input, struct wave_times times,
     *ret = (struct way_back_decision){.is_over = !rollout_policy_has_limit(&input->record->policy)};
     if (ret->is_over)
         return;
-    for (size_t i = 0; i < count_of(listed); i++)
-        if (!has_nothing_to_lose(input, host_at(input, listed, i)))
+    for (size_t i = 0; i < count_of(listed); i++) {
+        const struct roster_host *host = host_at(input, listed, i);
+        if (!is_released_at_once(input, host))
             buf_append(&kept, entry_at(listed, i));
+        else if (is_unreached(input, host))
+            rest.admitted.test = steps_next_test(input->revision);
+    }
     rest.admitted.hosts = buf_bytes(&kept);
+    ret->test = rest.admitted.test;
     if (waves_count_changing(&rest, times))
         await_wave(&rest, times, ret);
     else

@@ -10,10 +10,13 @@
  * On a way back (rollout_way_back):
  *
  *   W3  Hosts that have nothing to lose are released at once: they have failed on the target, have
- *       stopped, are revoked, or have the confirmed files or output.
+ *       stopped, are revoked, have returned by themselves, or are unaffected.
  *   W4  Hosts that are absent or have a problem are released last, together, and only after
  *       STEPS_PATIENCE_MS. Otherwise the failure of a member would release all its hosts.
  *   W5  The way back ends after its last wave, or as soon as the policy has no limit.
+ *   W6  A released host that has not shown the target may never get it, and then reports no return.
+ *       So its release requests a test, whose answer is its result. An earlier answer would not do:
+ *       an admitted host gives it while it checks the target.
  *
  * steps.h applies W1 to admissions.
  *
@@ -42,6 +45,7 @@ size_t waves_count_changing(const struct steps_input *input, struct wave_times t
 struct way_back_decision {
     bool is_over;
     struct buf hosts, wave; /* otherwise: for rollout_admitted */
+    uint64_t test;
     uint32_t left;          /* and for rollout_way_back */
 };
 

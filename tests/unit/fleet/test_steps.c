@@ -1175,7 +1175,6 @@ static void turn_back(struct fleet *fleet, size_t count)
     succeed(fleet, count);
     fleet->record.returned = TARGET + 1;
     fleet->record.way_back.listed = fleet->revision;
-    fleet->test++;
     fleet->times = (struct wave_times){.wave_ms = fleet->now_ms};
 }
 
@@ -1191,6 +1190,7 @@ static unsigned go_back(struct fleet *fleet)
     buf_release(&fleet->wave);
     fleet->admitted = decision.hosts;
     fleet->wave = decision.wave;
+    fleet->test = decision.test;
     fleet->record.way_back.left = decision.left;
     if (decision.is_over)
         fleet->record.way_back = (struct rollout_way_back){0};
@@ -1206,8 +1206,9 @@ static void report_return(struct fleet *fleet, size_t host, enum hook_outcome ou
 static void a_way_back_waits_for_each_result(void **state)
 {
     struct fleet *fleet = *state;
-    turn_back(fleet, 3);
-    assert_int_equal(go_back(fleet), 0xf); /* h3 may still be restarting */
+    turn_back(fleet, 4);
+    fleet->entries[3].report.hook.last = BASE;
+    assert_int_equal(go_back(fleet), 0xf); /* h3 is still restarting */
     succeed(fleet, 4);
     for (size_t i = 0; i <= 3; i++) {
         unsigned kept = 0xfU & ~((2U << i) - 1);
@@ -1228,8 +1229,9 @@ static void hosts_with_nothing_to_lose_need_no_wave(void **state)
     turn_back(fleet, 3);
     report(fleet, 1, TARGET, HOOK_FAILED);
     report_return(fleet, 2, HOOK_SUCCEEDED);
-    assert_int_equal(go_back(fleet), 1 | 1U << 3);
-    fleet->entries[3].report.tested = fleet->test; /* the target has never reached it */
+    assert_int_equal(go_back(fleet), 1);
+    assert_int_equal(go_back(fleet), 1); /* h3 may be checking the target */
+    fleet->entries[3].report.tested = fleet->test;
     assert_int_equal(go_back(fleet), 0);
     assert_int_equal(bits_of(&fleet->wave), 1);
 }
