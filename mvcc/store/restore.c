@@ -7,6 +7,7 @@
 #include "mvcc/store/publishers.h"
 #include "mvcc/store/rename.h"
 #include "mvcc/store/rollback_guards.h"
+#include "mvcc/store/rollout_marks.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/level.h"
 
@@ -228,6 +229,8 @@ static enum err_code replace_scope(struct txn *txn, const struct history_source 
         code = publishers_confine(txn, source, change, &plan);
     if (!code && change->ends_guard)
         code = rollback_guards_check(txn, change, err);
+    if (!code)
+        code = rollout_marks_check_undo(txn, change, err);
     if (!code && change->guard.size && plan.count) {
         code = rollback_guards_prepare(txn, source, change, &guard);
         plan.bytes += guard.size;

@@ -4,9 +4,12 @@
 #include "mvcc/store/store_internal.h"
 #include "mvcc/store/txn.h"
 #include "proto/base/mutant.h"
+#include "proto/base/wire.h"
 #include "proto/feed.h"
 #include "proto/rollout_edits.h"
 #include "proto/temp_name.h"
+
+#define FIELD_STATE 6 /* of a Record; apply does not depend on the rest being valid */
 
 enum err_code rollout_marks_load(const struct view *view, kv_rev revision, struct buf *ret_folders,
                                  struct err *err)
@@ -125,4 +128,25 @@ enum err_code rollout_marks_settle(struct txn *txn, struct err *err)
          i++)
         code = settle_folder(txn, folder, i, err);
     return code;
+}
+
+enum err_code rollout_marks_check_undo(struct txn *txn, const struct history_change *change,
+                                       struct err *err)
+{
+    struct note note;
+    if (txn->store->level < LEVEL_WAVES || change->action != HISTORY_RESTORE ||
+        change->ends_guard || !txn->note ||
+        !note_decode(buf_bytes(txn->note), &txn->arena, &note) || !rollout_is_author(&note.author))
+        return ERR_OK;
+    struct bytes key =
+        name_joined(&txn->arena, BYTES_LITERAL(ROLLOUT_RECORD_PREFIX), change->scope.key);
+    struct bytes record;
+    struct head head;
+    if (change->scope.kind != HISTORY_EVERYTHING)
+        key = name_joined(&txn->arena, key, BYTES_LITERAL("/"));
+    enum err_code code =
+        index_get(&txn->view, key, txn->main - 1, &txn->arena, &head, &record, err);
+    if (code || wire_find_u64(record, FIELD_STATE) == ROLLOUT_UNDOING)
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    return err_set(err, ERR_CONFLICT, "the rollout is no longer being undone");
 }

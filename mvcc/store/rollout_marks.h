@@ -35,5 +35,10 @@ void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *v
                         int64_t lease);
 /* Puts the keys, after the last change of txn. They are charged to the quota, but never refused. */
 enum err_code rollout_marks_settle(struct txn *txn, struct err *err) MUST_USE;
+/* From LEVEL_WAVES on, refuses the leader's undo of a rollout with CONFLICT if the record is no
+ * longer ROLLOUT_UNDOING. A delayed one would otherwise revert files that were promoted meanwhile.
+ * Any other change passes. */
+enum err_code rollout_marks_check_undo(struct txn *txn, const struct history_change *change,
+                                       struct err *err) MUST_USE;
 
 #endif

@@ -20,7 +20,8 @@
  *     mark of changes requires that too, so no change is confirmed or taken unseen.
  *   - During a pause, only a promotion starts an attempt, admits a host or confirms a target.
  *   - A restore requires the folder to be as it was in the target, except for keys with a lease
- *     and swap files. Without an abort, one job must have made all edits that remain.
+ *     and swap files. Without an abort, one job must have made all edits that remain. Apply also
+ *     requires the state UNDOING (mvcc/store/rollout_marks.h).
  *   - All else is derived again from what is stored, so any leader can continue at any point.
  *   - A write that admits hosts or confirms requires that all edits were examined for a
  *     withdrawal, unless they never pause.

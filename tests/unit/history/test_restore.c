@@ -1,5 +1,6 @@
 /* Restores and pins, case by case. test_random.c combines them. */
 #include "proto/fleet_range.h"
+#include "proto/rollout.h"
 #include "tests/unit/history/fixture.h"
 
 static struct meta meta_of(struct tree *tree, struct bytes record)
@@ -318,6 +319,36 @@ static void a_rollback_overdraws_the_quota(void **state)
     assert_true(usage(tree).overdraft < KIB * 100);
 }
 
+static enum err_code undo_as_leader(struct tree *tree, enum rollout_state state, kv_rev base)
+{
+    struct buf record = {0}, author = {0};
+    rollout_record_encode(&(struct rollout_record){.state = state}, &record);
+    assert_ok(put_file(tree, ROLLOUT_RECORD_PREFIX "/d/", buf_bytes(&record)));
+    note_encode(&(struct note){.author.program = ROLLOUT_AUTHOR}, &author);
+    struct entry_request request = {
+        .kind = ENTRY_HISTORY,
+        .privileged = true,
+        .author = buf_bytes(&author),
+        .change = {.action = HISTORY_RESTORE, .scope = scope_of("/d"), .revision = base}};
+    enum err_code code = tree_apply(tree, &request, NULL);
+    buf_release(&record);
+    buf_release(&author);
+    return code;
+}
+
+static void a_delayed_undo_of_a_rollout_leaves_promoted_files(void **state)
+{
+    struct tree *tree = *state;
+    tree_put(tree, "/d/conf", "confirmed");
+    kv_rev base = newest(tree);
+    tree_put(tree, "/d/conf", "promoted");
+    assert_int_equal(undo_as_leader(tree, ROLLOUT_IDLE, base), ERR_CONFLICT);
+    assert_int_equal(undo_as_leader(tree, ROLLOUT_RUNNING, base), ERR_CONFLICT);
+    assert_string_equal(tree_value(tree, "/d/conf"), "promoted");
+    assert_ok(undo_as_leader(tree, ROLLOUT_UNDOING, base));
+    assert_string_equal(tree_value(tree, "/d/conf"), "confirmed");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -332,6 +363,7 @@ int main(void)
         TEST(a_lease_is_kept_only_while_it_exists),
         TEST(a_compacted_source_is_refused_before_the_walk),
         TEST(a_repeated_restore_takes_effect_once),
+        TEST(a_delayed_undo_of_a_rollout_leaves_promoted_files),
         TEST(pinned_content_counts_once),
         TEST(pins_belong_to_their_folder),
         TEST(a_pin_of_everything_has_no_system_keys),
