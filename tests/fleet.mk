@@ -85,6 +85,8 @@ warnings-check: concordfs tests/bench/bench_fleet
 
 UNIT += tests/unit/fleet/test_exclusions
 tests_unit_fleet_test_exclusions_LDADD = $(CLUSTER_LDADD)
+UNIT += tests/unit/fleet/test_policy_text
+tests_unit_fleet_test_policy_text_LDADD = $(CLUSTER_LDADD)
 UNIT += tests/unit/fleet/test_wait_timer
 tests_unit_fleet_test_wait_timer_LDADD = libcluster.a libbase.a $(CMOCKA_LIBS)
 
