@@ -152,11 +152,11 @@ static void print_json(struct rollout_command *command, const struct rollout_vie
         add_files(invocation, &order->before, promoted, "promoted", json);
     if (order && order->request == ROLLOUT_REQUEST_RESTART)
         pack_add(json, "{sb}", "restarted", order->was_needed);
+    bool has_pause = view->is_paused && pause_list_find(&command->pauses, view->folder, &pause);
+    pack_add(json, "{so?}", "pause", has_pause ? fleet_json_pause(&pause) : NULL);
     if (hosts)
         pack_add(json, "{so}", "allowed_failures",
                  pack_unsigned(policy_allowed_failures(&view->record.policy, view->folder, hosts)));
-    bool has_pause = view->is_paused && pause_list_find(&command->pauses, view->folder, &pause);
-    pack_add(json, "{so?}", "pause", has_pause ? fleet_json_pause(&pause) : NULL);
     read_advice(command, view, &advice);
     pack_add(json, "{so}", "notes", fleet_json_advice(&advice));
     rollout_advice_release(&advice);
