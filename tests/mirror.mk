@@ -8,14 +8,14 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/mirror/source.h tests/sim/mirror/mirrors.c tests/sim/mirror/scenario.h \
 	tests/sim/rollout/agents.c tests/sim/rollout/judge.c tests/sim/rollout/members.c \
 	tests/sim/rollout/verdicts.c cluster/fleet/rollout/rollback.c cluster/fleet/rollout/verdict.c \
-	tests/sim/rollout/operator.c tests/sim/rollout/rollouts.c tests/sim/rollout/world.h \
+	tests/sim/rollout/pace.c tests/sim/rollout/operator.c tests/sim/rollout/rollouts.c tests/sim/rollout/world.h \
 	tests/sim/service/cluster.c tests/sim/service/daemon.c tests/sim/service/machine.c \
 	tests/sim/service/connection.c tests/sim/service/daemon.h tests/sim/service/mount_client.c \
 	tests/sim/service/sync_client.c fs/host/host.c fs/host/report.c fs/sync/engine_uv.c \
 	fs/sync/engine_task_uv.c \
 	tests/sim/service/promises.c tests/sim/service/services.c tests/sim/service/site.h \
 	tests/sim/service/judgments.c tests/sim/service/observations.h tests/sim/service/pipelines.c \
-	tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \
+	tests/sim/service/waves.c tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \
 	tests/sim/door/kv_direct.c fs/hook/probe_schedule.c cluster/mirror/trial.c \
 	proto/base/mutant.c proto/feed.c mvcc/history/feed.c mvcc/mirror/copy.c cluster/fleet/feeds.c \
 	cluster/fleet/rollout/admission.c cluster/fleet/rollout/folder_way_back.c cluster/fleet/rollout/waves.c \

@@ -195,6 +195,7 @@
     X(ROLLOUT_AWAITS_ABSENT, "a rollout waits for an absent host without a limit")                 \
     X(ROLLOUT_SKIPS_BAKE, "a step does not bake")                                                  \
     X(ROLLOUT_STEP_TOO_WIDE, "a step admits one host too many")                                    \
+    X(ROLLOUT_COUNTS_ANY_MOUNT, "a mount that does not show the change approves a step")           \
     X(ROLLOUT_IGNORES_LIMIT, "a step admits its hosts together despite a limit")                   \
     X(ROLLOUT_RELEASES_ALL, "a way back releases its hosts together")                              \
     X(ROLLOUT_PROMOTES_ALL, "a promotion admits its hosts together despite a limit")               \
@@ -211,7 +212,6 @@
     /* fair tests */                                                                               \
     X(ROLLOUT_TRIES_BROKEN, "a host that fails on the confirmed files is tried like any other")    \
     X(ROLLOUT_COUNTS_UNAFFECTED, "a host whose output is unchanged approves a step")               \
-    X(ROLLOUT_COUNTS_ANY_MOUNT, "a mount that does not show the change approves a step")           \
     X(ROLLOUT_IGNORES_VANISHED, "a change that affects only vanished hosts is confirmed")          \
     X(ROLLOUT_COUNTS_RETURN, "a return is taken for an effect of the next attempt")                \
     X(ROLLOUT_SKIPS_ROUND_TRIP, "a host succeeds without an answer after the bake")                \

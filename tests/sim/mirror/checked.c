@@ -198,6 +198,8 @@ void checked_step(struct checked *checked)
         hook->outcome == HOOK_NONE || !checked->applied ||
         (hook->outcome == HOOK_SUCCEEDED && hook->last >= checked->content_revision);
     gate_note_hook(checked->gate, hook);
+    /* A host that is past the revision of its attempt's return is on trial for a later attempt. */
+    checked->was_on_trial |= trial_is_running(checked->shown.mirror);
     turn_shown(checked);
     struct mirror *received = checked->received->mirror;
     if (checked->before_trial != checked->content && !trial_is_running(received) &&

@@ -5,7 +5,7 @@
 #include "cluster/platform/clock.h"
 #include "proto/base/mutant.h"
 
-#define SCENARIO_TOTALS_MAX 56
+#define SCENARIO_TOTALS_MAX 64
 #define SCENARIO_MUTANTS_MAX 48
 #define SCENARIO_MUTANT(name, text) {MUTANT_##name, #name},
 

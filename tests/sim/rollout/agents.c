@@ -5,6 +5,8 @@
 #include "cluster/mirror/self_test.h"
 #include "tests/sim/rollout/world.h"
 
+#define RECONNECT_MAX_MS 2000 /* a longer time without a member is an absence */
+
 static void ignore_result(struct kv_request *request, enum err_code code)
 {
     (void)request;
@@ -57,7 +59,7 @@ static void examine(struct agent *agent, kv_rev revision)
 {
     struct world *world = agent->world;
     struct kv *kv = mirror_kv(shown_of(agent)->mirror);
-    uint64_t fingerprint = host_digest(shown_of(agent), DIGEST_CONTENT);
+    uint64_t fingerprint = tree_digest(kv, run_reads, view_name(agent->view), DIGEST_CONTENT);
     judge_require(world, !agent->host.checked || !has_poison(kv, run_reads, true),
                   "a host shows a state that it has rejected");
     agent->examined = revision;
@@ -65,14 +67,21 @@ static void examine(struct agent *agent, kv_rev revision)
         agent->hook.last = revision;
         return;
     }
-    bool fails = agent->is_broken || has_poison(kv, run_reads, false);
+    bool fails =
+        agent->is_broken || (agent->view != VIEW_SIBLING && has_poison(kv, run_reads, false));
+    bool is_slow = below(world, world->has_limits ? 2 : 10) == 0;
+    size_t part = judge_part_view(agent);
     agent->result = (struct hook_status){.outcome = fails ? HOOK_FAILED : HOOK_SUCCEEDED,
                                          .first = revision,
                                          .last = revision,
                                          .exit_status = fails};
     agent->result_fingerprint = fingerprint;
-    agent->result_ms = now_ms(world) + (int64_t)below(world, below(world, 10) ? 200 : 3000);
+    agent->result_ms = now_ms(world) + (int64_t)below(world, is_slow ? HOOK_MAX_MS : 200);
     agent->hook.is_running = true;
+    pace_note_change(agent, part == VIEW_COUNT ? 0
+                            : part == agent->view
+                                ? fingerprint
+                                : tree_digest(kv, run_reads, view_name(part), DIGEST_CONTENT));
 }
 
 static void run_command(struct agent *agent, kv_rev revision)
@@ -145,11 +154,32 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
     judge_shown(agent, changed->revision);
 }
 
+static void note_health(struct agent *agent, const struct gate_state *state)
+{
+    int64_t time_ms = now_ms(agent->world);
+    bool is_failing = state->mirror.problem || agent->hook.outcome == HOOK_FAILED ||
+                      state->rejection.outcome == HOOK_FAILED;
+    if (!agent->reported_to || is_failing)
+        agent->troubled_ms = time_ms;
+    if (state->mirror.problem)
+        agent->unable_ms = time_ms;
+    if (agent->reported_to && agent->reported_to->has_quorum)
+        agent->contact_ms = time_ms;
+    if (time_ms - agent->contact_ms > RECONNECT_MAX_MS)
+        agent->absent_ms = time_ms;
+    bool has_copy = state->mirror.source.cluster_id == agent->world->source.cluster_id;
+    if (is_failing || !has_copy || agent->is_stalled || agent->absent_ms == time_ms)
+        agent->unhealthy_ms = time_ms;
+}
+
 void agent_step(struct agent *agent)
 {
     struct gate_state state = {0};
+    /* A step would wait for it without a limit. */
+    agent->is_stalled &= !judge_is_admitted(agent);
     if (agent->state == AGENT_RUNNING) {
-        host_step(&agent->host);
+        if (!agent->is_stalled)
+            host_step(&agent->host);
         judge_shown(agent, agent->host.seen.revision);
         state = state_of(agent);
     }
@@ -158,9 +188,7 @@ void agent_step(struct agent *agent)
     follow_connection(agent);
     if (agent->reported_to && now_ms(agent->world) >= agent->report_ms)
         report(agent, &state);
-    if (!agent->reported_to || state.mirror.problem || agent->hook.outcome == HOOK_FAILED ||
-        state.rejection.outcome == HOOK_FAILED)
-        agent->troubled_ms = now_ms(agent->world);
+    note_health(agent, &state);
 }
 
 void agent_crash(struct agent *agent)
@@ -171,24 +199,38 @@ void agent_crash(struct agent *agent)
     agent->hook.is_running = false;
     agent->examined = 0;
     agent->tested = 0;
+    agent->is_stalled = false;
+    agent->absent_ms = agent->unhealthy_ms = now_ms(agent->world);
     follow_connection(agent);
 }
 
 bool agent_is_current(struct agent *agent)
 {
-    const struct source *source = &agent->world->source;
+    const struct world *world = agent->world;
     return agent->host.mirror && state_of(agent).mirror.is_connected && !agent->hook.is_running &&
-           agent->fingerprint == source->log[source->count - 1].contents[agent->host.prefix];
+           agent->fingerprint == judge_content(world, agent->view, world->source.count - 1);
 }
 
-/* Most mount the folder itself. The first one always does, and is in the group. */
+/* Returns the prefix itself, or a view within it. */
+static size_t any_view(struct world *world, size_t prefix)
+{
+    size_t view = below(world, VIEW_COUNT);
+    bool is_within = strncmp(view_name(view), prefixes[prefix], strlen(prefixes[prefix])) == 0;
+    return is_within ? view : prefix;
+}
+
+/* Most are invited to the folder itself. The first one always mounts it, and is in the group. In
+ * half of the runs, others show only a subfolder of their invitation. */
 void agents_init(struct world *world)
 {
+    bool has_views = below(world, 2);
     for (size_t i = 0; i < AGENT_COUNT; i++) {
         struct agent *agent = &world->agents[i];
         size_t prefix = i == 0 || below(world, 4) ? world->folder : below(world, PREFIX_COUNT);
         *agent = (struct agent){.world = world,
                                 .group = i == 0 || below(world, 4) == 0 ? CANARY_GROUP : "web",
+                                .view = has_views && i ? any_view(world, prefix) : prefix,
+                                .is_old = i % 4 == 3,
                                 .hook.outcome = HOOK_SUCCEEDED};
         for (size_t k = 0; k < sizeof agent->id.bytes; k++)
             agent->id.bytes[k] = (uint8_t)below(world, 256);
@@ -200,9 +242,9 @@ void agents_init(struct world *world)
             checked_init(&agent->checked, &agent->host);
             agent->checked.accepts = accepts;
         }
-        agent->host.meets_old_members = i % 4 == 3;
-        trace(world, "host%zu mounts %s in group %s%s", i, prefixes[prefix], agent->group,
-              agent->host.checked ? ", with a check" : "");
+        agent->host.meets_old_members = agent->is_old;
+        trace(world, "host%zu mounts %s of %s in group %s%s", i, view_name(agent->view),
+              prefixes[prefix], agent->group, agent->host.checked ? ", with a check" : "");
     }
 }
 

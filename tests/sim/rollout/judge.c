@@ -14,6 +14,12 @@ struct fact {
     size_t good;                /* one with the state that every host may have */
     size_t target;              /* 0: no rollout runs */
     unsigned admitted;          /* a bit for each agent */
+    unsigned held;              /* those that are still listed for an attempt that has ended */
+    size_t requested;           /* the last entry in which the operator asked for a promotion */
+    size_t promoted;            /* the entry that has carried it out, while it lasts; or 0 */
+    bool is_paused;
+    bool overrides_pause; /* "promote" was carried out during this pause */
+    uint64_t sibling;     /* the content of VIEW_SIBLING */
     int64_t time_ms;
 };
 
@@ -31,9 +37,30 @@ static size_t entry_of(const struct world *world, kv_rev revision)
     return (size_t)(source_entry_of(&world->source, revision) - world->source.log);
 }
 
+uint64_t judge_content(const struct world *world, size_t view, size_t entry)
+{
+    return view == VIEW_SIBLING ? world->facts[entry].sibling
+                                : world->source.log[entry].contents[view];
+}
+
 static uint64_t content_of(const struct world *world, size_t entry)
 {
-    return world->source.log[entry].contents[world->folder];
+    return judge_content(world, world->folder, entry);
+}
+
+size_t judge_part_view(const struct agent *agent)
+{
+    struct bytes view = bytes_of_text(view_name(agent->view));
+    struct bytes folder = bytes_of_text(prefixes[agent->world->folder]);
+    return bytes_starts_with(view, folder)   ? agent->view
+           : bytes_starts_with(folder, view) ? agent->world->folder
+                                             : VIEW_COUNT;
+}
+
+uint64_t judge_part(const struct agent *agent, size_t entry)
+{
+    size_t view = judge_part_view(agent);
+    return view == VIEW_COUNT ? 0 : judge_content(agent->world, view, entry);
 }
 
 /* Returns the part of the folder that agent has. */
@@ -70,14 +97,33 @@ void judge_shown(struct agent *agent, kv_rev revision)
 
 /* ---- the leader's entries ---- */
 
-/* Returns when the first admitted host succeeded with the target of fact, or INT64_MAX. */
-static int64_t first_success_ms(const struct world *world, const struct fact *fact)
+/* What the success of a host says about a change. */
+enum evidence { EVIDENCE_NONE, EVIDENCE_UNKNOWN, EVIDENCE_SHOWN };
+
+static enum evidence evidence_of(const struct agent *agent, const struct fact *fact)
+{
+    const struct world *world = agent->world;
+    if (!agent->is_old)
+        return judge_part(agent, fact->target) != judge_part(agent, fact->good) ? EVIDENCE_SHOWN
+                                                                                : EVIDENCE_NONE;
+    return judge_content(world, part_of(agent), fact->target) !=
+                   judge_content(world, part_of(agent), fact->good)
+               ? EVIDENCE_UNKNOWN
+               : EVIDENCE_NONE;
+}
+
+/* Returns when the first admitted host with at least this evidence succeeded with the target of
+ * fact, or INT64_MAX. */
+static int64_t first_success_ms(const struct world *world, const struct fact *fact,
+                                enum evidence evidence)
 {
     int64_t first_ms = INT64_MAX;
     for (size_t i = 0; i < AGENT_COUNT; i++) {
         const struct agent *agent = &world->agents[i];
         const struct success *successes = (const struct success *)agent->successes.data;
         size_t made = world->facts[fact->target].since[part_of(agent)];
+        if (evidence_of(agent, fact) < evidence)
+            continue;
         /* Go back to the first entry with this content. A host runs no command for a later change
          * that leaves the content as it is. */
         while (made && world->source.log[made - 1].contents[part_of(agent)] ==
@@ -92,14 +138,41 @@ static int64_t first_success_ms(const struct world *world, const struct fact *fa
     return first_ms;
 }
 
+/* Where a mount shows only a subfolder, the best evidence that a connected host can give is
+ * required. For one that cannot store the change, the next best will do. */
+static void check_evidence(const struct world *world, const struct fact *before)
+{
+    enum evidence best = EVIDENCE_NONE;
+    bool has_subfolder = false, has_blind = false;
+    for (const struct agent *agent = world->agents; agent < world->agents + AGENT_COUNT; agent++) {
+        enum evidence evidence = evidence_of(agent, before);
+        if (agent->absent_ms >= now_ms(world) - HEALTHY_MS)
+            continue;
+        if (evidence && agent->unable_ms >= now_ms(world) - HEALTHY_MS)
+            evidence--;
+        has_subfolder |= !agent->is_old && agent->view != agent->host.prefix;
+        has_blind |= evidence == EVIDENCE_NONE && judge_is_admitted(agent);
+        best = evidence > best ? evidence : best;
+    }
+    if (!has_subfolder)
+        return;
+    int64_t success_ms = first_success_ms(world, before, best);
+    world->totals[TOTAL_SHOWN_STEPS] += has_blind && best == EVIDENCE_SHOWN;
+    judge_require(world, success_ms != INT64_MAX,
+                  "a step has ended without a host that shows the change");
+    judge_require(world, now_ms(world) - success_ms >= world->record.policy.bake_ms,
+                  "a step has ended before a host that shows the change has baked");
+}
+
 static void check_step_end(const struct world *world, const struct fact *before)
 {
-    int64_t success_ms = first_success_ms(world, before);
+    int64_t success_ms = first_success_ms(world, before, EVIDENCE_NONE);
     if (content_of(world, before->target) == content_of(world, before->good))
         return;
     judge_require(world, success_ms != INT64_MAX, "a step has ended without a success");
     judge_require(world, now_ms(world) - success_ms >= world->record.policy.bake_ms,
                   "a step has ended before its bake time");
+    check_evidence(world, before);
 }
 
 /* Each host beyond the step's number replaces one that was in trouble. */
@@ -124,22 +197,49 @@ static void check_restore(const struct world *world, const struct fact *before, 
                   "a rollback has not restored the confirmed state");
 }
 
-static void check_result(struct world *world, const struct rollout_record *old, size_t entry)
+/* The leader reads the folder at some time between the request and its own write. */
+static void check_promoted_files(const struct world *world, const struct fact *fact)
+{
+    bool was_requested = false;
+    for (size_t i = fact->requested; i <= fact->promoted; i++)
+        was_requested |= content_of(world, i) == content_of(world, fact->good);
+    judge_require(world, was_requested,
+                  "other files were promoted than the folder had at the request");
+}
+
+static void check_result(struct world *world, size_t entry)
 {
     const struct rollout_result *result = &world->record.results[0];
-    const struct fact *before = &world->facts[entry - 1];
+    const struct fact *fact = &world->facts[entry], *before = fact - 1;
     world->totals[TOTAL_CONFIRMED + result->outcome]++;
     if (result->outcome == ROLLOUT_CONFIRMED)
         check_step_end(world, before);
-    if (result->outcome == ROLLOUT_PROMOTED)
-        judge_require(
-            world, old->request == ROLLOUT_REQUEST_PROMOTE || old->request == ROLLOUT_REQUEST_UNSET,
-            "a rollout was promoted without a request");
+    if (result->outcome == ROLLOUT_PROMOTED) {
+        judge_require(world, fact->promoted, "a rollout was promoted without a request");
+        check_promoted_files(world, fact);
+    }
+    world->totals[TOTAL_PAUSED_RESULTS] += before->is_paused;
     if (result->outcome == ROLLOUT_UNDONE)
         judge_require(world,
                       content_of(world, entry_of(world, world->record.confirmed)) ==
                           content_of(world, before->good),
                       "a failed state was confirmed");
+}
+
+/* Only a "promote" during the pause moves a change on. An abort of waiting changes has a target too, but
+ * does not run. */
+static void check_pause(const struct world *world, const struct fact *fact)
+{
+    const struct fact *before = fact - 1;
+    bool has_new_target = fact->target != before->target;
+    if (!before->is_paused || (fact->promoted && fact->overrides_pause))
+        return;
+    judge_require(world, !(fact->admitted & ~(has_new_target ? 0 : before->admitted)),
+                  "a host was admitted during a pause");
+    judge_require(world, content_of(world, fact->good) == content_of(world, before->good),
+                  "a change was confirmed during a pause");
+    judge_require(world, !has_new_target || world->record.state != ROLLOUT_RUNNING,
+                  "an attempt was started during a pause");
 }
 
 static void check_transition(struct world *world, const struct rollout_record *old, size_t entry)
@@ -150,11 +250,12 @@ static void check_transition(struct world *world, const struct rollout_record *o
         record->confirmed_total + record->failed_total > old->confirmed_total + old->failed_total;
     if (fact->since[world->folder] == entry)
         check_restore(world, before, entry);
+    check_pause(world, fact);
     if (has_result)
-        check_result(world, old, entry);
+        check_result(world, entry);
     else if (record->state != ROLLOUT_ENDED)
         judge_require(world, record->confirmed == old->confirmed, "a state was confirmed unseen");
-    if (record->state != ROLLOUT_RUNNING || fact->target != before->target)
+    if (record->state != ROLLOUT_RUNNING || fact->target != before->target || fact->promoted)
         return;
     if (record->step > old->step)
         check_step_end(world, before);
@@ -174,20 +275,61 @@ static void read_record(struct world *world)
     arena_release(&arena);
 }
 
-static unsigned read_admitted(struct world *world)
+static void read_admitted(struct world *world, struct fact *fact)
 {
     struct arena arena = {0};
     struct kv_item item;
     struct rollout_admitted admitted = {0};
     unsigned bits = 0;
     if (stored_item(world, ROLLOUT_ADMITTED_PREFIX, &arena, &item))
-        CHECK(rollout_admitted_decode(item.value, &admitted) &&
-              admitted.target == world->record.target);
+        CHECK(rollout_admitted_decode(item.value, &admitted));
     for (size_t i = 0; i < AGENT_COUNT; i++)
         if (rollout_admitted_find(&admitted, world->agents[i].host.subscriber.host))
             bits |= 1U << i;
     arena_release(&arena);
-    return bits;
+    bool is_running =
+        world->record.state == ROLLOUT_RUNNING && admitted.target == world->record.target;
+    fact->admitted = is_running ? bits : 0;
+    fact->held = is_running ? 0 : bits;
+}
+
+static bool is_promotion(enum rollout_request request)
+{
+    return request == ROLLOUT_REQUEST_PROMOTE || request == ROLLOUT_REQUEST_UNSET;
+}
+
+static enum total course_back(const struct rollout_record *old, const struct rollout_record *record)
+{
+    if (old->request == ROLLOUT_REQUEST_ABORT)
+        return TOTAL_PACED_ABORTED;
+    if (record->state == ROLLOUT_UNDOING ||
+        (record->failed_total > old->failed_total && record->results[0].outcome == ROLLOUT_FAILED))
+        return TOTAL_PACED_FAILED;
+    return record->state == ROLLOUT_RUNNING || old->request ? TOTAL_PACED_RESTARTED
+                                                            : TOTAL_PACED_WITHDRAWN;
+}
+
+/* Notes the request that an entry of the leader has carried out, and where hosts go now. */
+static void follow_leader(struct world *world, const struct rollout_record *old, size_t entry)
+{
+    const struct rollout_record *record = &world->record;
+    struct fact *fact = &world->facts[entry];
+    enum rollout_request request = record->request ? ROLLOUT_REQUEST_NONE : old->request;
+    if (is_promotion(request)) {
+        fact->promoted = entry;
+        fact->overrides_pause = fact->is_paused;
+    } else if (fact->target && fact->target != fact[-1].target) {
+        fact->promoted = 0;
+    }
+    if (request && old->is_at_once)
+        pace_hurry(world, fact->promoted == entry && fact->target ? fact->target : fact->good);
+    if (request == ROLLOUT_REQUEST_ABORT && old->is_at_once && fact[-1].held)
+        judge_require(world, record->state != ROLLOUT_UNDOING || old->state == ROLLOUT_UNDOING,
+                      "\"abort --at-once\" has done more than hurry a way back");
+    if (fact->held && !fact[-1].held)
+        world->course = course_back(old, record);
+    else if (fact->admitted)
+        world->course = fact->promoted ? TOTAL_PACED_PROMOTED : TOTAL_PACED_OUTWARDS;
 }
 
 static void on_appended(struct source *source)
@@ -201,6 +343,9 @@ static void on_appended(struct source *source)
     for (size_t i = 0; i < PREFIX_COUNT; i++)
         if (source->log[entry].digests[i] != source->log[entry - 1].digests[i])
             fact->since[i] = entry;
+    if (fact->since[0] == entry)
+        fact->sibling =
+            tree_digest(&source->newest.kv, run_direct, view_name(VIEW_SIBLING), DIGEST_CONTENT);
     read_record(world);
     if (!world->is_proposing && fact->since[world->folder] == entry)
         fact->edited = entry;
@@ -209,17 +354,47 @@ static void on_appended(struct source *source)
     else if (record->confirmed != old.confirmed)
         fact->good = entry_of(world, record->confirmed);
     fact->target = rollout_has_target(record) ? entry_of(world, record->target) : 0;
-    fact->admitted = read_admitted(world);
+    read_admitted(world, fact);
+    fact->is_paused = operator_has_paused(world);
+    fact->overrides_pause &= fact->is_paused;
+    world->totals[TOTAL_PAUSED_ATTEMPTS] += fact->is_paused && !fact[-1].is_paused && fact->target;
     trace(world,
           "revision %" PRId64 "%s%s: %s, confirmed %" PRId64 ", base %" PRId64 ", target %" PRId64
-          ", step %u, admitted %#x, floor %" PRId64 "; %s",
+          ", step %u, admitted %#x, held %#x, floor %" PRId64 "%s; %s",
           source->log[entry].revision, world->is_proposing ? " of the leader" : "",
           fact->since[world->folder] == entry ? " changes the folder" : "",
           rollout_phase_name(rollout_phase_of(record, false)), record->confirmed, record->base,
-          record->target, record->step, fact->admitted,
-          store_compact_revision(source->newest.store), record->progress.excused_hosts);
-    if (world->is_proposing)
-        check_transition(world, &old, entry);
+          record->target, record->step, fact->admitted, fact->held,
+          store_compact_revision(source->newest.store), fact->is_paused ? ", paused" : "",
+          record->progress.excused_hosts);
+    if (!old.request && is_promotion(record->request))
+        fact->requested = entry;
+    if (!world->is_proposing)
+        return;
+    follow_leader(world, &old, entry);
+    check_transition(world, &old, entry);
+    if (record->state != ROLLOUT_RUNNING)
+        fact->promoted = 0;
+}
+
+static const struct fact *newest_fact(const struct world *world)
+{
+    return &world->facts[world->source.count - 1];
+}
+
+bool judge_is_admitted(const struct agent *agent)
+{
+    return newest_fact(agent->world)->admitted >> (agent - agent->world->agents) & 1;
+}
+
+size_t judge_count_admitted(const struct world *world)
+{
+    return (size_t)__builtin_popcount(newest_fact(world)->admitted);
+}
+
+bool judge_is_held(const struct agent *agent)
+{
+    return newest_fact(agent->world)->held >> (agent - agent->world->agents) & 1;
 }
 
 bool judge_is_settled(struct world *world)
@@ -229,7 +404,8 @@ bool judge_is_settled(struct world *world)
     bool has_changes = stored_item(world, ROLLOUT_CHANGED_PREFIX, &arena, &item) &&
                        item.mod_revision != world->record.ignored;
     arena_release(&arena);
-    return !has_changes && !rollout_has_target(&world->record) && !world->record.request;
+    return !has_changes && !rollout_has_target(&world->record) && !world->record.request &&
+           !newest_fact(world)->held;
 }
 
 void judge_go_back(struct world *world)
@@ -242,6 +418,7 @@ void judge_init(struct world *world)
     CHECK(world->source.count == 1);
     world->facts = mem_xzalloc(SOURCE_LOG_MAX * sizeof *world->facts);
     world->source.appended = on_appended;
+    world->course = TOTAL_PACED_OUTWARDS;
     read_record(world);
 }
 

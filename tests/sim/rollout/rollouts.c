@@ -13,14 +13,17 @@
 #define SETTLE_MS_MAX ((int64_t)2 * (STEPS_TEST_MS + ROLLOUT_SILENCE_MS))
 
 /* Each event has the highest number of times that it happens in a minute. Promotions, aborts and
- * unsets must stay in the order of enum rollout_request. */
+ * unsets must stay in the order of enum rollout_request. Those from unsets on are rare in a calm
+ * run, since they end the policy or excuse hosts from the limit. */
 /* clang-format off */
 #define FAULTS(X) \
     X(changes, 30) X(bursts, 8) X(bad_changes, 8) X(repairs, 8) \
-    X(policies, 3) X(promotions, 2) X(aborts, 3) X(unsets, 1) X(restarts, 10) \
-    X(enrolments, 6) X(revocations, 2) X(boots, 30) X(absences, 8) \
-    X(returns, 12) X(broken_hosts, 8) X(cuts, 30) X(full_disks, 10) \
-    X(full_members, 6) X(elections, 12) X(member_restarts, 6) X(lost_quorums, 10) \
+    X(wide_changes, 6) X(withdrawals, 3) X(policies, 3) X(limits, 4) \
+    X(pauses, 3) X(unrelated_pauses, 1) X(restarts, 10) X(retries, 2) \
+    X(enrolments, 6) X(returns, 12) X(broken_hosts, 8) X(cuts, 30) X(stalls, 6) \
+    X(full_members, 6) X(elections, 12) X(member_restarts, 6) \
+    X(promotions, 2) X(aborts, 3) X(unsets, 1) \
+    X(revocations, 2) X(boots, 30) X(absences, 8) X(full_disks, 10) X(lost_quorums, 10) \
     X(compactions, 20) X(restores, 1)
 /* clang-format on */
 
@@ -49,6 +52,7 @@ static void step(struct world *world)
     if (world->source.clock < clock_wall_ns(&world->time.clock))
         world->source.clock = clock_wall_ns(&world->time.clock);
     members_step(world);
+    pace_step(world);
     for (size_t i = 0; i < AGENT_COUNT; i++)
         if (below(world, 2))
             agent_step(&world->agents[i]);
@@ -91,6 +95,8 @@ static void inject_on_host(struct world *world, enum fault fault)
         agent->is_broken = below(world, 3) == 0;
     else if (fault == FAULT_cuts)
         host_disconnect(&agent->host);
+    else if (fault == FAULT_stalls || fault == FAULT_returns)
+        agent->is_stalled = fault == FAULT_stalls && agent->reported_to && judge_is_held(agent);
     else if (fault == FAULT_full_disks)
         host_fill_disk(&agent->host, below(world, 3) == 0);
     if ((fault == FAULT_absences || fault == FAULT_returns) && agent->state != AGENT_UNENROLLED)
@@ -118,13 +124,28 @@ static void inject(struct world *world, enum fault fault)
     case FAULT_policies:
         operator_set_policy(world);
         break;
+    case FAULT_wide_changes:
+        operator_change_all(world);
+        break;
+    case FAULT_withdrawals:
+        operator_withdraw(world);
+        break;
+    case FAULT_limits:
+        operator_set_limit(world);
+        break;
+    case FAULT_pauses:
+    case FAULT_unrelated_pauses:
+        operator_pause(world, fault == FAULT_pauses);
+        break;
     case FAULT_promotions:
     case FAULT_aborts:
     case FAULT_unsets:
         operator_request(world, ROLLOUT_REQUEST_PROMOTE + (fault - FAULT_promotions));
         break;
     case FAULT_restarts:
-        operator_request(world, ROLLOUT_REQUEST_RESTART);
+    case FAULT_retries:
+        operator_request(world,
+                         fault == FAULT_retries ? ROLLOUT_REQUEST_RETRY : ROLLOUT_REQUEST_RESTART);
         break;
     case FAULT_full_members:
         world->is_full = below(world, 4) == 0;
@@ -153,6 +174,15 @@ static void inject(struct world *world, enum fault fault)
     }
 }
 
+/* Independent events rarely come while most hosts have a change, and that is when a limit matters. */
+static void interrupt_attempt(struct world *world)
+{
+    static const enum fault faults[] = {FAULT_withdrawals, FAULT_withdrawals, FAULT_aborts,
+                                        FAULT_promotions,  FAULT_restarts,    FAULT_pauses};
+    if (world->has_limits && judge_count_admitted(world) > 2 && below(world, 400) == 0)
+        inject(world, faults[below(world, ARRAY_COUNT(faults))]);
+}
+
 static void run_faults(struct world *world)
 {
     size_t rates[FAULT_COUNT] = {
@@ -160,9 +190,18 @@ static void run_faults(struct world *world)
         FAULTS(X)
 #undef X
     };
+    bool is_calm = world->has_limits && below(world, 3);
     /* Each event other than changes is off in a third of the runs. */
-    for (size_t i = 0; i < FAULT_COUNT; i++)
+    for (size_t i = 0; i < FAULT_COUNT; i++) {
         rates[i] = i == FAULT_changes || below(world, 3) ? 1 + below(world, rates[i]) : 0;
+        if (is_calm && i >= FAULT_unsets && below(world, 6))
+            rates[i] = 0;
+    }
+    /* Otherwise an edit waits behind every attempt. */
+    if (is_calm) {
+        rates[FAULT_changes] = 1 + rates[FAULT_changes] / 8;
+        rates[FAULT_bursts] /= 8;
+    }
     world->has_faults = true;
     while (now_ms(world) < FAULTS_MS) {
         for (enum fault fault = 0; fault < FAULT_COUNT; fault++)
@@ -170,8 +209,12 @@ static void run_faults(struct world *world)
                 inject(world, fault);
         if (world->record.state == ROLLOUT_ENDED && below(world, 300) == 0)
             operator_set_policy(world);
+        interrupt_attempt(world);
+        if (below(world, 600) == 0)
+            operator_resume(world);
         step(world);
     }
+    operator_resume(world);
     world->has_faults = world->is_full = false;
     for (size_t i = 0; i < SOURCE_MEMBERS; i++)
         world->source.members[i].has_quorum = true;
@@ -218,13 +261,49 @@ static void repair_hosts(struct world *world)
         if (agent->state == AGENT_UNENROLLED)
             operator_enrol(agent, true);
         agent->state = AGENT_RUNNING;
-        agent->is_broken = false;
+        agent->is_broken = agent->is_stalled = false;
         if (agent->hook.outcome != HOOK_FAILED && !agent->hook.is_running)
             continue;
         /* Like "host retry", this makes a command that has failed or may fail run again. */
         agent->fingerprint = agent->result_fingerprint = FINGERPRINT_NONE;
         agent->examined = 0;
     }
+}
+
+/* ---- an incident, after that ---- */
+
+static void run_for(struct world *world, int64_t duration_ms)
+{
+    for (int64_t until_ms = now_ms(world) + duration_ms; now_ms(world) < until_ms;)
+        step(world);
+}
+
+static bool is_about_to_fail(struct world *world)
+{
+    for (const struct agent *agent = world->agents; agent < world->agents + AGENT_COUNT; agent++)
+        if (agent->hook.is_running && agent->result.outcome == HOOK_FAILED)
+            return true;
+    return judge_is_settled(world);
+}
+
+/* A failure, "abort" and "promote" must each take effect while the folder stays paused. */
+static void run_incident(struct world *world)
+{
+    static const enum rollout_request requests[] = {ROLLOUT_REQUEST_NONE, ROLLOUT_REQUEST_ABORT,
+                                                    ROLLOUT_REQUEST_PROMOTE};
+    enum rollout_request request = requests[below(world, ARRAY_COUNT(requests))];
+    operator_set_strict_policy(world);
+    if (request) {
+        operator_change_all(world);
+        run_for(world, (int64_t)below(world, HEALTHY_MS));
+    } else {
+        operator_poison(world, true);
+        settle(world, is_about_to_fail, "a bad change reaches no host");
+    }
+    operator_pause(world, true);
+    if (request)
+        operator_request(world, request);
+    settle(world, are_all_current, "a pause holds up a failure, an abort or a promotion");
 }
 
 static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
@@ -236,6 +315,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     rand_init(&world->rand, seed);
     /* The policy is on "/p/", or in a quarter of the runs on "/p/d/". */
     world->folder = below(world, 4) == 0;
+    world->has_limits = below(world, 3);
     source_init(&world->source, &world->rand, true);
     scenario_clock_init(&world->time, world->source.clock);
     report_table_init(&world->reports, 1);
@@ -265,6 +345,8 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     judge_require(world, !has_poison(&world->source.newest.kv, run_direct, false),
                   "a repair was undone");
     settle(world, are_all_current, "a host does not get the confirmed state");
+    if (below(world, 2))
+        run_incident(world);
 
     agents_release(world);
     members_stop(world);
@@ -278,6 +360,9 @@ const struct scenario rollout_scenario = {
     .run = run_seed,
 #define X(name, rate) #name,
     .totals = {"confirmed", "promoted", "undone", "failed and not undone", "withdrawn",
-               "jumps to a return", "jumps from a return", FAULTS(X)},
+               "jumps to a return", "jumps from a return", "paced changes outwards",
+               "after promote", "back after a failure", "after an abort", "after a withdrawal",
+               "after a restart", "full waves of several", "hosts hurried by --at-once",
+               "attempts paused", "results in a pause", "steps with a blind host", FAULTS(X)},
 #undef X
     .mutants = {ROLLOUT_MUTANTS(SCENARIO_MUTANT)}};

@@ -14,6 +14,17 @@
 #define CANARY_GROUP "canary"
 /* While it exists, every command fails. If it is not empty, so does every check. */
 #define POISON_KEY "/p/d/poison"
+#define HOOK_MAX_MS 4000
+#define HEALTHY_MS 20000 /* without trouble, after which a host must be treated as healthy */
+
+/* The folders that a mount can show: the prefixes, and one beside "/p/d/". */
+#define VIEW_SIBLING PREFIX_COUNT
+#define VIEW_COUNT (PREFIX_COUNT + 1)
+
+static inline const char *view_name(size_t view)
+{
+    return view == VIEW_SIBLING ? "/p/f/" : prefixes[view];
+}
 
 enum total {
     TOTAL_CONFIRMED,
@@ -23,6 +34,18 @@ enum total {
     TOTAL_WITHDRAWN,
     TOTAL_RETURN_JUMPS,
     TOTAL_LEAVING_JUMPS,
+    /* Changes of healthy hosts under a limit, by their course. */
+    TOTAL_PACED_OUTWARDS,
+    TOTAL_PACED_PROMOTED,
+    TOTAL_PACED_FAILED,
+    TOTAL_PACED_ABORTED,
+    TOTAL_PACED_WITHDRAWN,
+    TOTAL_PACED_RESTARTED,
+    TOTAL_FULL_WAVES,
+    TOTAL_HURRIED,
+    TOTAL_PAUSED_ATTEMPTS,
+    TOTAL_PAUSED_RESULTS,
+    TOTAL_SHOWN_STEPS,
     TOTAL_FAULTS
 };
 
@@ -38,9 +61,12 @@ struct agent {
     struct world *world;
     struct member_key id;
     const char *group;
+    size_t view; /* what -o prefix= shows; host.prefix without that option */
+    bool is_old; /* it does not tell its view, as with 1.2 */
     enum { AGENT_UNENROLLED, AGENT_RUNNING, AGENT_SWITCHED_OFF } state;
     uint64_t tested;
-    bool is_broken; /* its command fails on any state */
+    bool is_broken;  /* its command fails on any state */
+    bool is_stalled; /* it reports, but takes nothing from its feed */
     void (*forward_change)(struct kv_observer *observer, const struct kv_changed *changed);
 
     struct hook_status hook;
@@ -57,6 +83,13 @@ struct agent {
     struct buf successes; /* of struct success, by revision */
     int64_t troubled_ms;  /* when it last failed, lacked space or was not connected */
     kv_rev judged;
+    /* When it was last connected to a member with a quorum, and last absent or troubled. A quick
+     * reconnect is no absence. */
+    int64_t contact_ms, absent_ms, unhealthy_ms;
+    int64_t unable_ms;  /* when a problem last kept its copy from being updated */
+    uint64_t part;      /* the digest of what it shows of the folder, when its command last began */
+    bool is_changing;   /* that run is for a change of part */
+    int64_t hurried_ms; /* since when --at-once has required it to change; or 0 */
 };
 
 /* A write on its way through Raft. */
@@ -79,7 +112,8 @@ struct world {
     struct source source;
     uint64_t *totals;
     bool is_verbose, has_faults;
-    size_t folder; /* in prefixes; it has the policy */
+    size_t folder;   /* in prefixes; it has the policy */
+    bool has_limits; /* the operator uses --max-parallel, and commands are slow */
 
     struct agent agents[AGENT_COUNT];
     struct report_table reports;
@@ -93,6 +127,10 @@ struct world {
 
     struct rollout_record record; /* the newest; ENDED if there is none */
     struct fact *facts;           /* for each entry of the log */
+    kv_rev hurried_to;            /* the revision that the last --at-once has sent out */
+    enum total course;            /* why hosts change now: one of TOTAL_PACED_* */
+    int64_t
+        allowed_ms[AGENT_COUNT + 1]; /* when so many hosts were last allowed to change at once */
 };
 
 static inline int64_t now_ms(const struct world *world)
@@ -121,7 +159,7 @@ void agents_init(struct world *world);
 void agents_release(struct world *world);
 void agent_step(struct agent *agent);
 void agent_crash(struct agent *agent);
-/* Returns true if it shows the newest content of its prefix. */
+/* Returns true if it shows the newest content of its view. */
 bool agent_is_current(struct agent *agent);
 bool has_poison(struct kv *kv, void (*run)(struct kv *kv), bool fails_check);
 
@@ -130,7 +168,21 @@ bool has_poison(struct kv *kv, void (*run)(struct kv *kv), bool fails_check);
 /* Returns false if the key does not exist. ret lives in arena. */
 bool stored_item(struct world *world, const char *prefix, struct arena *arena, struct kv_item *ret);
 void operator_set_policy(struct world *world);
+/* Sets, changes or lifts --max-parallel, and keeps the rest of the policy. */
+void operator_set_limit(struct world *world);
+/* Sets a lasting policy under which any failure ends a rollout. */
+void operator_set_strict_policy(struct world *world);
 void operator_request(struct world *world, enum rollout_request request);
+/* Pauses the folder, a parent or a subfolder, or else a folder that is unrelated to it. */
+void operator_pause(struct world *world, bool overlaps);
+/* Ends all pauses but the unrelated ones. */
+void operator_resume(struct world *world);
+/* Returns true if the folder, a parent or a subfolder is paused. */
+bool operator_has_paused(struct world *world);
+/* Restores the confirmed files, if a rollout runs. */
+void operator_withdraw(struct world *world);
+/* Makes a good change that every host shows. */
+void operator_change_all(struct world *world);
 void operator_enrol(struct agent *agent, bool is_enrolled);
 void operator_poison(struct world *world, bool is_poisoned);
 
@@ -143,7 +195,25 @@ void judge_go_back(struct world *world);
 /* The mirror of agent has the state of revision. */
 void judge_shown(struct agent *agent, kv_rev revision);
 void judge_require(const struct world *world, bool holds, const char *rule);
-/* Returns true if neither a rollout nor a change is left. */
+/* Returns true if neither a rollout, nor a change, nor a way back is left. */
 bool judge_is_settled(struct world *world);
+/* Returns true if agent is admitted to the running attempt, or still listed for one that has ended. */
+bool judge_is_admitted(const struct agent *agent);
+bool judge_is_held(const struct agent *agent);
+size_t judge_count_admitted(const struct world *world);
+/* Returns the digest of a view after an entry of the log, with DIGEST_CONTENT. */
+uint64_t judge_content(const struct world *world, size_t view, size_t entry);
+/* Returns the view that has what agent shows of the folder, or VIEW_COUNT if it shows none of it. */
+size_t judge_part_view(const struct agent *agent);
+/* Returns the digest of that view after entry, or 0. */
+uint64_t judge_part(const struct agent *agent, size_t entry);
+
+/* ---- pace.c: the rules of --max-parallel ---- */
+
+void pace_step(struct world *world);
+/* The command of agent has just begun. part is the digest of what it shows of the folder. */
+void pace_note_change(struct agent *agent, uint64_t part);
+/* The leader has carried out --at-once. All hosts must get the files of entry. */
+void pace_hurry(struct world *world, size_t entry);
 
 #endif

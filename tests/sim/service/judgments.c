@@ -177,7 +177,7 @@ static bool has_decisive_accident(struct site *site, const struct attempt *attem
         else
             return true;
     }
-    return crashed && (!attempt->is_in_last_step || crashed >= serving);
+    return crashed && (!attempt->has_reached_all || crashed >= serving);
 }
 
 /* Returns true if over a tenth have begun to fail since the first attempt with this change. */

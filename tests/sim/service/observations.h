@@ -19,7 +19,9 @@ struct attempt {
     bool affected[MACHINES_MAX], admitted[MACHINES_MAX];
     bool is_latecomer[MACHINES_MAX]; /* it was admitted during the present bake */
     /* has_reached: an affected host has loaded its files. */
-    bool has_reached, is_in_last_step, has_bake_begun, has_halted_host;
+    bool has_reached, has_bake_begun, has_halted_host;
+    /* It is in the last step, and no healthy host waits for its wave; and not even another one. */
+    bool is_in_last_step, has_reached_all;
     bool was_withdrawn;  /* as a whole, at any time */
     bool is_in_incident; /* the backend has been down all the time */
     int64_t began_ms, ended_ms;
@@ -48,6 +50,9 @@ struct host_history {
     /* The last time of each event or state. */
     int64_t reloaded_ms, passed_ms, accident_ms, earlier_accident_ms, unfit_ms, once_ms;
     int64_t unsound_ms; /* like unfit_ms, but being starved does not count */
+    int64_t changed_ms; /* it has loaded other files */
+    /* It was unfit or reported any trouble; it reported no failure. */
+    int64_t troubled_ms, unfailed_ms;
 };
 
 /* A publish that waits. */
@@ -55,6 +60,7 @@ struct pipeline {
     kv_rev revision;
     struct wait_timer timer;
     int64_t began_ms, active_ms;
+    size_t earlier_attempts; /* that had ended before it began */
     uint64_t results; /* 1 + their number when it last saw an attempt; or 0 */
 };
 
@@ -75,6 +81,10 @@ struct observations {
     uint64_t term;
     int64_t elected_ms, member_down_ms;
     int64_t greedy_ms, starved_ms; /* the last period in which a service had taken the backend */
+    /* When there last was a limit, a pause, a change of a host, and one that the limit applied to. */
+    int64_t limited_ms, paused_ms, changed_ms, paced_ms;
+    int64_t
+        allowed_ms[MACHINES_MAX + 1]; /* when so many hosts were last allowed to change at once */
     struct host_history hosts[MACHINES_MAX];
     struct pipeline pipelines[PIPELINES_MAX];
     size_t pipeline_count;
@@ -103,6 +113,10 @@ static inline int64_t later(int64_t left, int64_t right)
     return left > right ? left : right;
 }
 
+/* ---- promises.c ---- */
+
+bool is_fit(const struct machine *machine);
+
 /* ---- judgments.c: whether the leader has drawn the right conclusion from an attempt ---- */
 
 void judge_passed_step(struct site *site, const struct attempt *attempt);
@@ -112,6 +126,17 @@ void judge_failure(struct site *site, const struct attempt *attempt);
 void judge_blockade(struct site *site, const struct attempt *attempt);
 /* Returns true if an affected host has been healthy for a while. */
 bool has_proven_host(struct site *site, const struct attempt *attempt);
+
+/* ---- waves.c ---- */
+
+void waves_tick(struct site *site);
+/* The service of machine is about to load other files than it has. */
+void waves_note_change(struct machine *machine);
+void waves_note_admission(const struct machine *admitted, const struct attempt *attempt);
+/* Sets is_in_last_step and has_reached_all. */
+void waves_follow_attempt(struct site *site, struct attempt *attempt);
+/* Returns true if a host with the files of an attempt that has ended may still wait for its wave. */
+bool waves_may_hold(const struct machine *held);
 
 /* ---- pipelines.c ---- */
 

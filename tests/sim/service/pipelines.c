@@ -5,6 +5,7 @@
 
 #define POLL_MS SECONDS(1)
 #define STALL_MAX_MS SECONDS(125)
+#define WAVE_MAX_MS SECONDS(30)
 #define WAIT_MAX_MS SECONDS(1200)
 
 void pipelines_note_publish(struct site *site, kv_rev revision)
@@ -13,7 +14,10 @@ void pipelines_note_publish(struct site *site, kv_rev revision)
     if (!site->record.confirmed || seen->pipeline_count == PIPELINES_MAX)
         return;
     struct pipeline *pipeline = &seen->pipelines[seen->pipeline_count++];
-    *pipeline = (struct pipeline){.revision = revision, .began_ms = site->now_ms};
+    *pipeline =
+        (struct pipeline){.revision = revision,
+                          .began_ms = site->now_ms,
+                          .earlier_attempts = seen->attempt_count - (seen->running != NULL)};
     wait_timer_start(&pipeline->timer, site->now_ms);
 }
 
@@ -65,11 +69,17 @@ static bool poll_rollout(struct site *site, struct pipeline *pipeline, struct st
         site->totals[SITE_TIMEOUTS]++;
         promises_require(site, rollout_view_phase(&change->view) != ROLLOUT_PHASE_BAKING,
                          "P6: a wait gives up during a bake");
+        /* A further attempt makes no progress until it has passed the ones before it. */
+        promises_require(site,
+                         site->seen->paced_ms < site->now_ms - WAVE_MAX_MS ||
+                             site->seen->attempt_count > pipeline->earlier_attempts + 1,
+                         "P6: a wait gives up while hosts change in waves");
         return true;
     }
     bool has_hosts = record->progress.admitted || record->progress.unaffected;
     uint64_t results = record->confirmed_total + record->failed_total + 1;
-    if (has_hosts || record->state == ROLLOUT_UNDOING || pipeline->results != results)
+    if (has_hosts || record->state == ROLLOUT_UNDOING || rollout_is_going_back(record) ||
+        pipeline->results != results)
         pipeline->active_ms = site->now_ms;
     if (record->state == ROLLOUT_RUNNING)
         pipeline->results = results;

@@ -82,7 +82,7 @@ static void check_repeat_delay(struct site *site, const struct attempt *attempt)
 /* ---- P2: hosts get their confirmed files back ---- */
 
 /* For a host that has the files of an attempt. It must return from them when it is connected and
- * the attempt has ended, after ISOLATION_MS without a member, and after LOCKOUT_MS if it has had no
+ * the attempt has ended (or its wave has come), after ISOLATION_MS without a member, and after LOCKOUT_MS if it has had no
  * contact since the reload. Each limit is extended by REACTION_MS. */
 static void check_return(const struct machine *machine)
 {
@@ -90,7 +90,9 @@ static void check_return(const struct machine *machine)
     const struct host_history *host = history_of(machine);
     int64_t overdue_ms = site->now_ms - REACTION_MS;
     int64_t alone_ms = later(later(machine->contact_ms, machine->boot_ms), host->reloaded_ms);
-    promises_require(site, later(host->attempt->ended_ms, machine->connected_ms) > overdue_ms,
+    promises_require(site,
+                     later(host->attempt->ended_ms, machine->connected_ms) > overdue_ms ||
+                         waves_may_hold(machine),
                      "P2: a connected host keeps the files of an attempt that has ended");
     promises_require(site, alone_ms + ISOLATION_MS > overdue_ms,
                      "P2: a host without a network keeps unconfirmed files");
@@ -142,7 +144,7 @@ static bool is_sound(const struct machine *machine)
            machine->site->now_ms >= machine->site->backend_up_ms;
 }
 
-static bool is_fit(const struct machine *machine)
+bool is_fit(const struct machine *machine)
 {
     return is_sound(machine) && machine_has_backend(machine);
 }
@@ -243,7 +245,7 @@ static void end_unconfirmed(struct site *site, struct attempt *attempt)
     promises_require(site, seen->halting_attempts < SHUTDOWNS_MAX,
                      "P1: a change goes on after it has shut down its hosts three times");
     promises_require(site,
-                     !attempt->has_ended_by_withdrawal || !attempt->is_in_last_step ||
+                     !attempt->has_ended_by_withdrawal || !attempt->has_reached_all ||
                          attempt->was_withdrawn,
                      "P4: all hosts lose a change of which only a part was taken back");
     if (attempt->has_failed && !attempt->withdrawn)
@@ -269,6 +271,7 @@ static void end_attempt(struct site *site, const struct rollout_record *old)
         end_unconfirmed(site, attempt);
         return;
     }
+    promises_require(site, !site->is_paused, "P9: a change was confirmed during a pause");
     seen->saved_withdrawals = 0;
     attempt->is_confirmed = attempt->is_forgiven = true;
     if (record->results[0].applied)
@@ -281,6 +284,7 @@ static void begin_attempt(struct site *site)
     struct observations *seen = site->seen;
     struct files files = folder_files_at(site->store.store, site->record.target);
     promises_require(site, seen->attempt_count < ATTEMPTS_MAX, "P4: attempts do not end");
+    promises_require(site, !site->is_paused, "P9: an attempt was started during a pause");
     bool follows_restart =
         seen->attempt_count && seen->attempts[seen->attempt_count - 1].has_ended_by_request;
     promises_require(site,
@@ -305,6 +309,7 @@ static void admit(struct machine *machine, struct attempt *attempt)
     struct host_history *host = history_of(machine);
     promises_require(site, !attempt->withdrawn, "P5: a host was admitted to a withdrawn change");
     check_repeat_delay(site, attempt);
+    waves_note_admission(machine, attempt);
     site_trace(site, "host%zu is admitted", machine->number);
     attempt->admitted[machine->number] = true;
     attempt->affected[machine->number] =
@@ -332,6 +337,8 @@ static void read_rollout(struct site *site, bool ret[MACHINES_MAX])
     if (site->record.state == ROLLOUT_RUNNING &&
         kv_direct_value(&site->store, ROLLOUT_ADMITTED_PREFIX FOLDER, &value))
         CHECK(rollout_admitted_decode(buf_bytes(&value), &admitted));
+    if (admitted.target != site->record.target) /* the list of a way back */
+        admitted = (struct rollout_admitted){0};
     FOR_EACH_MACHINE(machine, site)
         ret[machine->number] = rollout_admitted_find(
             &admitted, rollout_host_number(bytes_of(&machine->id, sizeof machine->id)));
@@ -376,11 +383,11 @@ static void follow_attempt(struct site *site, bool has_new_step, const bool admi
         attempt->has_bake_begun = false;
         memset(attempt->is_latecomer, 0, sizeof attempt->is_latecomer);
     }
-    attempt->is_in_last_step = record->step + 1 == site->policy.step_count;
-    attempt->is_forgiven |= attempt->is_in_last_step;
     FOR_EACH_MACHINE(machine, site)
         if (admitted[machine->number] && !attempt->admitted[machine->number])
             admit(machine, attempt);
+    waves_follow_attempt(site, attempt);
+    attempt->is_forgiven |= attempt->is_in_last_step;
     attempt->has_bake_begun |= record->progress.wait == ROLLOUT_WAIT_BAKE;
     if (record->progress.wait == ROLLOUT_WAIT_LOST)
         judge_blockade(site, attempt);
@@ -471,6 +478,8 @@ void promises_note_reload(struct machine *machine, struct files files)
                      machine_sees_equal(machine, host->applied, files);
     if (!is_repair)
         host->reloaded_ms = site->now_ms;
+    if (!machine_sees_equal(machine, machine->loaded, files))
+        waves_note_change(machine);
     if (was_confirmed(machine, files)) {
         if (host->attempt)
             site->totals[machine_is_reachable(machine, true) ? SITE_RETURNS : SITE_LONE_RETURNS]++;
@@ -493,7 +502,7 @@ void promises_note_mounted(struct machine *machine)
 {
     const struct attempt *attempt = history_of(machine)->attempt;
     promises_require(machine->site,
-                     !attempt || attempt->ended_ms >= machine->boot_ms ||
+                     !attempt || attempt->ended_ms >= machine->boot_ms || waves_may_hold(machine) ||
                          machine->site->now_ms - machine->boot_ms >= BOOT_PATIENCE_MS,
                      "P2: a service starts with the files of an attempt that has ended");
 }
@@ -577,6 +586,7 @@ static void observe_site(struct site *site)
 void promises_tick(struct site *site)
 {
     observe_site(site);
+    waves_tick(site);
     FOR_EACH_MACHINE(machine, site) {
         struct host_history *host = history_of(machine);
         if (machine->state == MACHINE_UNENROLLED) {

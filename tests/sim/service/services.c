@@ -215,15 +215,38 @@ static void change_during_partition(struct site *site)
     writer_change_file(site, site->writers, file, (enum harm)draw(site, HARM_COUNT));
 }
 
-/* The operator types it soon after a correction, but also too late, and for no reason. */
+/* ---- the operator ---- */
+
+static bool is_due(struct site *site, int64_t mean_pause_ms)
+{
+    return rand_below(&site->operator_rand, (uint64_t)(mean_pause_ms / TICK_MS)) == 0;
+}
+
+/* Sets a number or a percentage, or lifts the limit. A large fleet gets at most 25 waves. */
+static void choose_limit(struct site *site)
+{
+    uint32_t kind = (uint32_t)rand_below(&site->operator_rand, 6);
+    uint32_t scale = site->machine_count >= LARGE_FLEET ? 4 : 1;
+    if (kind == 1)
+        write_limit(site, 0, 5 + (uint32_t)rand_below(&site->operator_rand, 50));
+    else
+        write_limit(site, scale * (kind == 0 ? 0 : kind == 2 ? 2 : 1), 0);
+}
+
+/* Types "rollout restart" soon after a correction, but also too late, and for no reason. Limits and
+ * pauses come at any time. */
 static void operate(struct site *site)
 {
     bool has_reason =
         site->record.state == ROLLOUT_RUNNING && site->last_edit > site->record.target;
-    uint64_t mean_pause_ms = has_reason ? SECONDS(8) : SECONDS(20);
-    if (site->has_operator && site->engine &&
-        rand_below(&site->operator_rand, mean_pause_ms / TICK_MS) == 0)
+    if (!site->has_operator || !site->engine)
+        return;
+    if (is_due(site, has_reason ? SECONDS(8) : SECONDS(20)))
         write_restart(site);
+    if (is_due(site, EVENTS_MS))
+        choose_limit(site);
+    if (is_due(site, site->is_paused ? SECONDS(20) : SECONDS(120)))
+        write_pause(site, !site->is_paused);
 }
 
 /* Each run leaves out about half of the kinds, so that the others meet more often. */
@@ -363,6 +386,8 @@ static void finish(struct site *site)
     FOR_EACH_MACHINE(machine, site)
         machine->halts_ms = NEVER;
     await_connections(site);
+    if (site->is_paused)
+        write_pause(site, false);
     const struct machine *provided = provide_host(site);
     if (!machine_is_reachable(provided, true)) /* it had left while it was cut off */
         await_connections(site);
@@ -524,6 +549,8 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     promises_require(site, reaches(site, are_all_serving, RECOVERY_MAX_MS),
                      "a host does not start");
 
+    if (site->has_operator)
+        choose_limit(site);
     if (has_renderers && draw(site, 4) == 0)
         change_during_partition(site);
     run_events(site);
@@ -571,6 +598,11 @@ const struct scenario service_scenario = {.run = run_seed,
                                                      "of them timed out",
                                                      "restarts",
                                                      "restarts without effect",
+                                                     "limits",
+                                                     "paced changes",
+                                                     "paced returns",
+                                                     "pauses",
+                                                     "attempts paused",
                                                      EVENTS(X)},
 #undef X
                                           .mutants = {SERVICE_MUTANTS(SCENARIO_MUTANT)}};

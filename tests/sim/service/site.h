@@ -46,6 +46,11 @@ enum site_total {
     SITE_TIMEOUTS,
     SITE_RESTARTS,
     SITE_NEEDLESS_RESTARTS,
+    SITE_LIMITS,
+    SITE_PACED_CHANGES,
+    SITE_PACED_RETURNS,
+    SITE_PAUSES,
+    SITE_PAUSED_ATTEMPTS,
     SITE_EVENTS
 };
 
@@ -120,8 +125,8 @@ struct site {
     struct scenario_clock time;
     int64_t now_ms;
     struct rand rand;
-    struct rand operator_rand; /* decides when "rollout restart" is typed */
-    bool has_operator;
+    struct rand operator_rand; /* decides on restarts, limits and pauses */
+    bool has_operator, is_paused;
     uint64_t *totals;
     bool is_verbose;
     char *scratch;       /* the real folder of this run */
@@ -264,6 +269,9 @@ void write_swap_file(struct site *site);
 /* These two write the requests of "rollout retry" and "rollout restart". */
 void write_retry(struct site *site);
 void write_restart(struct site *site);
+/* Each is 0 if it does not apply, as in rollout_policy. */
+void write_limit(struct site *site, uint32_t count, uint32_t percent);
+void write_pause(struct site *site, bool is_paused);
 void write_enrolment(struct machine *machine, bool is_enrolled);
 
 /* ---- promises.c: a broken promise ends the process ---- */

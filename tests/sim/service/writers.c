@@ -5,6 +5,7 @@
 #include "proto/history_edit.h"
 #include "proto/kv_pb.h"
 #include "proto/revision_set.h"
+#include "proto/rollout_pause.h"
 #include "tests/sim/service/site.h"
 
 #define LEASE 1                  /* of the heartbeat key */
@@ -271,6 +272,35 @@ void write_restart(struct site *site)
     site_trace(site, "rollout restart");
     record.request = ROLLOUT_REQUEST_RESTART;
     commit_record(site, &record, &(struct fleet_txn){0});
+}
+
+void write_limit(struct site *site, uint32_t count, uint32_t percent)
+{
+    struct rollout_record record = site->record;
+    site_trace(site, "limit %u or %u%%", count, percent);
+    site->totals[SITE_LIMITS]++;
+    site->policy.max_parallel = count;
+    site->policy.max_parallel_percent = percent;
+    record.policy = site->policy;
+    commit_record(site, &record, &(struct fleet_txn){0});
+}
+
+void write_pause(struct site *site, bool is_paused)
+{
+    struct fleet_txn txn = {0};
+    struct buf list = {0};
+    site_trace(site, "rollout %s", is_paused ? "pause" : "resume");
+    site->totals[SITE_PAUSES] += is_paused;
+    site->totals[SITE_PAUSED_ATTEMPTS] += is_paused && site->record.state == ROLLOUT_RUNNING;
+    site->is_paused = is_paused;
+    CHECK(rollout_pauses_put(BYTES_EMPTY, &(struct rollout_pause){.folder = BYTES_LITERAL(FOLDER)},
+                             &list));
+    if (is_paused)
+        fleet_txn_put(&txn, BYTES_LITERAL(ROLLOUT_PAUSED_KEY), buf_bytes(&list));
+    else
+        fleet_txn_delete(&txn, BYTES_LITERAL(ROLLOUT_PAUSED_KEY));
+    buf_release(&list);
+    commit_other(site, &txn);
 }
 
 void write_enrolment(struct machine *machine, bool is_enrolled)
