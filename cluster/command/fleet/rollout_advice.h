@@ -48,10 +48,10 @@ struct rollout_advice {
 
 struct advice_facts {
     const struct rollout_view *view;
-    const struct roster_view *hosts; /* NULL: unknown, so no command names a host */
-    bool is_overwritten;             /* a change that waits replaces files of the running one */
-    const char *path;                /* of the folder in a mount; NULL: commands name its key */
-    const char *data;                /* for --data; NULL: the user is not on a member */
+    const struct roster_view *hosts;   /* NULL: unknown, so no command names a host */
+    bool is_overwritten;               /* a change that waits replaces files of the running one */
+    const char *path;                  /* of the folder in a mount; NULL: commands name its key */
+    const char *data;                  /* for --data; NULL: the user is not on a member */
     const struct rollout_pause *pause; /* one that overlaps the folder, or NULL */
     const char *pause_path;            /* as path, for its folder */
 };
