@@ -150,7 +150,7 @@ static void check_evidence(const struct world *world, const struct fact *before)
             continue;
         if (evidence && agent->unable_ms >= now_ms(world) - HEALTHY_MS)
             evidence--;
-        has_subfolder |= !agent->is_old && agent->view != agent->host.prefix;
+        has_subfolder |= !agent->is_old && judge_part_view(agent) != part_of(agent);
         has_blind |= evidence == EVIDENCE_NONE && judge_is_admitted(agent);
         best = evidence > best ? evidence : best;
     }

@@ -51,7 +51,7 @@ struct host_history {
     int64_t reloaded_ms, passed_ms, accident_ms, earlier_accident_ms, unfit_ms, once_ms;
     int64_t unsound_ms; /* like unfit_ms, but being starved does not count */
     int64_t changed_ms; /* it has loaded other files */
-    /* It was unfit or reported any trouble; it reported no failure. */
+    /* It was unfit or reported any trouble; it reported no failure on the files of attempt. */
     int64_t troubled_ms, unfailed_ms;
 };
 

@@ -119,7 +119,8 @@ void waves_tick(struct site *site)
         }
         const struct host_report *report = daemon_report(machine->daemon);
         bool has_failed = host_report_result(report)->outcome == HOOK_FAILED;
-        if (!has_failed)
+        if (!has_failed || !host->attempt ||
+            host_report_result(report)->last < host->attempt->target)
             host->unfailed_ms = site->now_ms;
         if (has_failed || report->problem[0] || report->is_one_shot || !is_fit(machine))
             host->troubled_ms = site->now_ms;
