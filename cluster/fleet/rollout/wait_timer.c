@@ -38,7 +38,8 @@ static void note_restart(struct wait_timer *timer, const struct rollout_record *
     if (rollout_policy_has_limit(&record->policy) && timer->furthest.hosts &&
         timer->restarts < WAIT_TIMER_ATTEMPTS) {
         timer->restarts++;
-        timer->furthest.stage = timer->furthest.hosts = 0;
+        timer->furthest.stage = 1; /* the restart itself is no progress */
+        timer->furthest.hosts = 0;
     }
 }
 
@@ -60,9 +61,9 @@ static bool note_way_back(struct wait_timer *timer, const struct rollout_record 
 static int64_t allowance_ms(const struct rollout_record *record)
 {
     const struct rollout_policy *policy = &record->policy;
-    bool awaits_results =
-        record->state == ROLLOUT_RUNNING && (record->progress.wait == ROLLOUT_WAIT_WAVE ||
-                                             record->progress.wait == ROLLOUT_WAIT_RESULTS);
+    bool awaits_results = record->state == ROLLOUT_RUNNING && record->progress.admitted &&
+                          (record->progress.wait == ROLLOUT_WAIT_WAVE ||
+                           record->progress.wait == ROLLOUT_WAIT_RESULTS);
     if (rollout_is_going_back(record) || (awaits_results && rollout_policy_has_limit(policy)))
         return WAVES_START_MS;
     if (record->state != ROLLOUT_RUNNING)

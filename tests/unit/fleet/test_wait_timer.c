@@ -130,6 +130,14 @@ static void play_pause(struct rollout_record *record, int second)
     record->progress.wait = ROLLOUT_WAIT_PAUSED;
 }
 
+/* Only the first attempt finds a host. */
+static void play_restarts_without_hosts(struct rollout_record *record, int second)
+{
+    record->policy.max_parallel = 1;
+    record->target = second + 1;
+    record->progress = (struct rollout_progress){.admitted = second == 0};
+}
+
 static void waves_are_progress_in_both_directions_but_not_for_ever(void **state)
 {
     (void)state;
@@ -138,6 +146,7 @@ static void waves_are_progress_in_both_directions_but_not_for_ever(void **state)
     assert_int_equal(timeout_s(play_endless_waves),
                      2 * (1 + WAIT_TIMER_ATTEMPTS) * PASS_S + after_last_wave_s);
     assert_int_equal(timeout_s(play_pause), TIMEOUT_S);
+    assert_int_equal(timeout_s(play_restarts_without_hosts), TIMEOUT_S);
 }
 
 int main(void)
