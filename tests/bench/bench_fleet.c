@@ -5,7 +5,8 @@
  *       on its own connection. Then it puts a key at OURS and at ETCD in turn, and measures the
  *       time until all have it; BENCH_ROUNDS=0 leaves this comparison out. The feeds then stay
  *       until standard input ends. They report like mounts with --on-change. If a file gets the
- *       content "broken", the command fails on the last host that receives it.
+ *       content "broken", the command fails on the last host that receives it. For each line of
+ *       input, it prints the most hosts that have been changing at once since the previous line.
  *       With "warn equal" or "warn different", all hosts have a warning of each kind.
  *       OURS and ETCD are the addresses for puts, the list has those for etcd's watches, and
  *       AUTHORITY is the certificate that verifies them.
@@ -193,15 +194,19 @@ struct host {
     bool is_welcomed;
     struct feed_position position;
     struct feed_point next;
+    kv_rev next_returned_to;
     uint64_t cluster_id;
     kv_rev revision;                    /* of the last change */
     uint64_t changed_ms, checkpoint_ms; /* first unsaved change, last checkpoint; 0: none */
     uint64_t test;                      /* that the leader of a rollout has requested; 0: none */
+    struct buf content;                 /* of the file NAME */
+    bool is_changing;                   /* from a new content to the end of the command */
     bool is_broken;
     struct host_report report;
 };
 
-static size_t unbroken_count; /* hosts that have not received "broken" */
+static size_t host_count, changing_count, changing_peak;
+static size_t broken_count;   /* of deliveries of "broken" */
 static bool holds_reports;    /* during a measurement, so that reports do not add to its time */
 
 static void host_report(struct host *host)
@@ -221,6 +226,7 @@ static void host_checkpoint(struct host *host)
     host->checkpoint_ms = uv_now(loop);
     host->report.cluster_id = host->position.cluster_id;
     host->report.revision = host->revision;
+    host->report.returned_to = host->position.returned_to;
     host->report.hook.is_running = true;
     host_report(host);
 }
@@ -234,6 +240,10 @@ static void host_end_command(struct host *host)
     struct hook_status *hook = &host->report.hook;
     *hook = host->is_broken ? failure : success;
     hook->first = hook->last = host->report.revision;
+    if (host->is_changing && !host->changed_ms) {
+        host->is_changing = false;
+        changing_count--;
+    }
     host_report(host);
 }
 
@@ -260,9 +270,26 @@ static void host_warn(struct host *host, const char *path)
     }
 }
 
+static void host_put(struct host *host, struct bytes key, struct bytes value)
+{
+    if (bytes_equal(value, BYTES_LITERAL("broken")))
+        host->is_broken = ++broken_count % host_count == 0;
+    else if (bytes_starts_with(value, BYTES_LITERAL("warn ")))
+        host_warn(host, bytes_equal(value, BYTES_LITERAL("warn equal")) ? NAME : host->name);
+    if (!bytes_equal(key, BYTES_LITERAL(PREFIX NAME)) ||
+        bytes_equal(value, buf_bytes(&host->content)))
+        return;
+    buf_assign(&host->content, value);
+    if (!host->is_changing && ++changing_count > changing_peak)
+        changing_peak = changing_count;
+    host->is_changing = true;
+}
+
 static struct feed_position on_begin(void *context)
 {
-    return ((struct host *)context)->position;
+    struct feed_position position = ((struct host *)context)->position;
+    position.takes_jumps = true; /* or a baseline of 1.2 would send whole copies */
+    return position;
 }
 
 static void on_feed(void *context, struct bytes message)
@@ -275,18 +302,17 @@ static void on_feed(void *context, struct bytes message)
             host->cluster_id = item.source.cluster_id;
         } else if (item.kind == FEED_SEED || item.kind == FEED_BEGIN) {
             host->next = item.point;
+            host->next_returned_to = item.source.returned_to;
             host->is_broken = false;
-        } else if (item.kind == FEED_PUT && bytes_equal(item.value, BYTES_LITERAL("broken"))) {
-            host->is_broken = --unbroken_count == 0;
-        } else if (item.kind == FEED_PUT && bytes_starts_with(item.value, BYTES_LITERAL("warn "))) {
-            host_warn(host,
-                      bytes_equal(item.value, BYTES_LITERAL("warn equal")) ? NAME : host->name);
+        } else if (item.kind == FEED_PUT) {
+            host_put(host, item.key, item.value);
         } else if (item.kind == FEED_PROGRESS) {
             host->position.point = item.point;
             host->test = item.test;
             host_report(host);
         } else if (item.kind == FEED_END) {
-            host->position = (struct feed_position){host->cluster_id, .point = host->next};
+            host->position = (struct feed_position){host->cluster_id, .point = host->next,
+                                                    .returned_to = host->next_returned_to};
             host->revision = host->next.revision;
             host->changed_ms = host->changed_ms ? host->changed_ms : uv_now(loop);
             arrive(&feeds);
@@ -438,7 +464,7 @@ static void open_hosts(struct fleet *fleet, const char *text)
     if (host_invitation_parse(bytes_of_text(text), &invitation, &err))
         bench_die("%s", err.text);
     fleet->hosts = mem_xzalloc(fleet->host_count * sizeof *fleet->hosts);
-    feeds.missing = unbroken_count = fleet->host_count;
+    feeds.missing = host_count = fleet->host_count;
     uv_idle_init(loop, &opener);
     for (size_t i = 0; i < fleet->host_count; i++)
         host_init(&fleet->hosts[i], i);
@@ -507,8 +533,15 @@ static void print_times(const char *what, size_t count, struct samples *times, s
 
 static void on_input(uv_poll_t *poll, int status, int events)
 {
+    char letter;
     (void)poll, (void)status, (void)events;
-    arrive(&input);
+    if (read(STDIN_FILENO, &letter, 1) != 1) {
+        arrive(&input);
+    } else if (letter == '\n') {
+        printf("%zu\n", changing_peak);
+        (void)fflush(stdout);
+        changing_peak = changing_count;
+    }
 }
 
 static void report_until_input_ends(void)

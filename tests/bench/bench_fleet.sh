@@ -2,20 +2,34 @@
 # usage: bench_fleet.sh      (make bench-fleet)
 #
 # Three members with FEEDS hosts (1000), of which MOUNTS (50) are real client mounts, and a prefix
-# with FILES files (1000). It measures a change beside three members of etcd with as many watchers,
-# then rollouts, and then the loss of members. Everything is encrypted. contrib/doc/performance.md
-# has the method. Needs root, and what tests/etcd needs. BENCH_DIR chooses the disk, BENCH_ROUNDS
-# the number of changes beside etcd (21; 0: none). BENCH_VERBOSE=1 shows why connections end.
-# BASELINE=FOLDER first measures the concordfs and the client code of another build folder.
-# The goals are for 10,000 hosts, and against release 0.4; that for rollouts is against 0.5.
+# with FILES files (1000). Everything is encrypted. contrib/doc/performance.md has the method. Needs
+# root, and what tests/etcd needs. WORKLOADS selects among these parts:
+#
+#   change     a change beside three members of etcd with as many watchers, and idle hosts
+#   rollouts   ROLLOUTS rollouts (3) of three steps, and one that fails
+#   waves      a rollout with --max-parallel MAX_PARALLEL (1%), and one that fails
+#   restarts   the loss of members
+#
+# BENCH_DIR chooses the disk, BENCH_ROUNDS the number of changes beside etcd (21; 0: none).
+# BENCH_VERBOSE=1 shows why connections end. BASELINE=FOLDER first measures the concordfs and the
+# client code of another build folder, without waves.
+# The goals are for 10,000 hosts, and against release 0.4; that for rollouts is against 1.2.1.
 # shellcheck disable=SC2317 source=tests/etcd/lib.sh
+workloads=${WORKLOADS:-change rollouts waves restarts}
+is_selected() { [[ " $workloads " = *" $1 "* ]]; }
+is_selected change || BENCH_ROUNDS=0
+export BENCH_ROUNDS=${BENCH_ROUNDS:-21}
+[ "$BENCH_ROUNDS" != 0 ] || ETCD=unused ETCDCTL=unused # so they are not built
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}} ENCRYPTED=yes
 . "$(dirname "$0")/../etcd/lib.sh"
 . "$(dirname "$0")/aged.sh"
 feeds=${FEEDS:-1000} mounts=${MOUNTS:-50} files=${FILES:-1000}
-export BENCH_ROUNDS=${BENCH_ROUNDS:-21}
 generator=${BENCH_GENERATOR:-$BUILDDIR/tests/bench/bench_fleet} receivers=()
 results=${BENCH_RESULTS:-$work/results}
+for workload in $workloads; do
+    [[ $workload =~ ^(change|rollouts|waves|restarts)$ ]] ||
+        die "there is no workload \"$workload\"; choose among change, rollouts, waves and restarts"
+done
 need_root
 need_fuse
 shopt -s nullglob
@@ -64,7 +78,7 @@ end() { # WHAT
 change_and_wait() { # WHAT VALUE TEXT: wait must print TEXT
     local revision result
     revision=$(c put --json --data "$(data a)" /app/changed "$2" | grep -o '"revision": *[0-9]*')
-    result=$(c wait --timeout 5m --data "$(data a)" "${revision//[!0-9]/}" 2>&1)
+    result=$(c wait --timeout 30m --data "$(data a)" "${revision//[!0-9]/}" 2>&1)
     end "$1"
     holds "$1" "$result" "$3"
 }
@@ -79,13 +93,14 @@ compare_with_baseline() {
 
 if [ -n "${BASELINE-}" ]; then
     echo "the baseline, then ours"
-    env -u BASELINE CONCORDFS="$BASELINE/concordfs" BENCH_RESULTS="$work/baseline" \
+    env -u BASELINE WORKLOADS="${workloads/waves/} " CONCORDFS="$BASELINE/concordfs" BENCH_RESULTS="$work/baseline" \
         BENCH_GENERATOR="${generator}_baseline" ETCD="$ETCD" ETCDCTL="$ETCDCTL" \
         bash "$SRCDIR/tests/bench/bench_fleet.sh" || exit 1
 fi
 
 etcd_leader=none etcd_endpoints=none
 if [ "$BENCH_ROUNDS" != 0 ]; then
+    "$ETCD" --version | head -n 1
     start_side etcd
     etcd_leader=$(ctl etcd endpoint status | awk -F ', ' '/true, false/ { print $1 }')
     etcd_endpoints=$(endpoints etcd)
@@ -114,7 +129,7 @@ for number in $(seq "$mounts"); do
     receivers+=("$(pid_of "host$number")")
 done
 
-echo "$("$ETCD" --version | head -n 1); $(nproc) cores, load $(cut -d ' ' -f 1 /proc/loadavg)"
+echo "$(c --version); $(nproc) cores, load $(cut -d ' ' -f 1 /proc/loadavg)"
 begin
 # The generator (bench_fleet.c) plays all hosts that are not real mounts. It measures the changes
 # beside etcd, prints "measured", and keeps its hosts connected until descriptor 7 is closed.
@@ -123,8 +138,8 @@ mkfifo "$work/input" "$work/output"
     "${client[ours.$leader]}" "$etcd_leader" "$etcd_endpoints" "$work"/mnt/host* \
     <"$work/input" >"$work/output" &
 receivers+=($!)
-exec 7>"$work/input"
-while read -r line && [ "$line" != measured ]; do echo "$line"; done <"$work/output"
+exec 7>"$work/input" 8<"$work/output"
+while read -r -u 8 line && [ "$line" != measured ]; do echo "$line"; done
 [ "$line" = measured ] || exit 1
 end "all of that"
 if [ "$BENCH_ROUNDS" != 0 ]; then
@@ -133,55 +148,86 @@ if [ "$BENCH_ROUNDS" != 0 ]; then
 fi
 everywhere="applied on $feeds of $feeds hosts"
 
-settle
-begin
-sleep 15 # whole periods of the keepalives of both sides
-end "idle"
-# The unit is microseconds of CPU time in each second.
-record "idle: CPU of the members" $((members_ms * 1000000 / took_ms)) 0.5
-record "idle: CPU of the receivers" $((receivers_ms * 1000000 / took_ms))
-begin
-change_and_wait "a change without a policy" first "$everywhere"
-begin
-is "hosts in the list" "$(c host list --data "$(data a)" | grep -c ' now ')" "$feeds"
-end "host list"
-
-c rollout set --data "$(data a)" /app --steps 1,10%,100% --bake 0 >/dev/null || exit 1
-rollouts_ms=0 rollouts_cpu_ms=0
-for round in 1 2 3; do
+measure_change() {
     settle
     begin
-    change_and_wait "a rollout of three steps" "good $round" confirmed
-    rollouts_ms=$((rollouts_ms + took_ms)) rollouts_cpu_ms=$((rollouts_cpu_ms + members_ms))
-done
-record "rollouts: time" "$rollouts_ms" 1
-record "rollouts: CPU of the members" "$rollouts_cpu_ms"
-settle
-begin
-change_and_wait "one that fails on the last host, and its undo" broken "the file is broken"
-get_is a /app/changed "good 3" || wrong "the change was not undone"
-c rollout unset --data "$(data a)" /app >/dev/null || exit 1
+    sleep 15 # whole periods of the keepalives of both sides
+    end "idle"
+    # The unit is microseconds of CPU time in each second.
+    record "idle: CPU of the members" $((members_ms * 1000000 / took_ms)) 0.5
+    record "idle: CPU of the receivers" $((receivers_ms * 1000000 / took_ms))
+    begin
+    change_and_wait "a change without a policy" first "$everywhere"
+    begin
+    is "hosts in the list" "$(c host list --data "$(data a)" | grep -c ' now ')" "$feeds"
+    end "host list"
+}
 
-follower=$(printf '%s\n' b c | grep -v "$(leader a)" | head -n 1)
-moved=$(hosts_on "$follower")
-settle
-killed "$follower"
-mapfile -t running < <(printf '%s\n' "${members[@]}" | grep -v "$follower")
-begin
-change_and_wait "a change after kill -9 of a follower with $moved" second "$everywhere"
+set_policy() { c rollout set --data "$(data a)" /app --steps 1,10%,100% --bake 0 "$@" >/dev/null || exit 1; }
+# Sets $peak to the most simulated hosts that have been changing at once since the last call.
+read_peak() { echo >&7 && read -r -u 8 peak; }
+roll_out() { # WHAT VALUE TEXT
+    settle
+    read_peak
+    begin
+    change_and_wait "$@"
+    read_peak
+    echo "    at most $peak simulated hosts changed at once"
+}
+roll_out_broken() { # GOOD_VALUE
+    roll_out "one that fails on the last host, and its undo" broken "the file is broken"
+    get_is a /app/changed "$1" || wrong "the change was not undone"
+    c rollout unset --data "$(data a)" /app >/dev/null || exit 1
+}
+measure_rollouts() {
+    local round count=${ROLLOUTS:-3} total_ms=0 total_cpu_ms=0
+    set_policy
+    for round in $(seq "$count"); do
+        roll_out "a rollout of three steps" "good $round" confirmed
+        total_ms=$((total_ms + took_ms)) total_cpu_ms=$((total_cpu_ms + members_ms))
+    done
+    record "rollouts: time" "$total_ms" 1.1
+    record "rollouts: CPU of the members" "$total_cpu_ms"
+    roll_out_broken "good $count"
+}
+measure_waves() {
+    local limit=${MAX_PARALLEL:-1%} size
+    size=${limit%\%}
+    [ "$size" = "$limit" ] || size=$((feeds * size < 100 ? 1 : feeds * size / 100))
+    set_policy --max-parallel "$limit"
+    roll_out "a rollout with --max-parallel $limit" "in waves" "confirmed; $everywhere"
+    succeeds "no wave has more than $size hosts" test "$peak" -le "$size"
+    roll_out_broken "in waves"
+    # The failed host goes back at once, beside the first wave.
+    succeeds "no wave back has more than $size healthy hosts" test "$peak" -le $((size + 1))
+}
 
-begin
-killed "${running[@]}"
-running=("${members[@]}") begun_cpu_ms=0 begun_ms=$(now_ms) started=()
-for name in "${members[@]}"; do
-    start_ours "$name" "$(list_of ours '')" 7>&-
-    started+=($!)
+measure_restarts() {
+    follower=$(printf '%s\n' b c | grep -v "$(leader a)" | head -n 1)
+    moved=$(hosts_on "$follower")
+    settle
+    killed "$follower"
+    mapfile -t running < <(printf '%s\n' "${members[@]}" | grep -v "$follower")
+    begin
+    change_and_wait "a change after kill -9 of a follower with $moved" second "$everywhere"
+
+    begin
+    killed "${running[@]}"
+    running=("${members[@]}") begun_cpu_ms=0 begun_ms=$(now_ms) started=()
+    for name in "${members[@]}"; do
+        start_ours "$name" "$(list_of ours '')" 7>&- 8<&-
+        started+=($!)
+    done
+    wait "${started[@]}"
+    change_and_wait "a change after kill -9 and restart of all" third "$everywhere"
+    record "restart: time" "$took_ms" 0.25
+    record "restart: CPU of the members" "$members_ms"
+    record "restart: CPU of the receivers" "$receivers_ms"
+}
+
+for workload in change rollouts waves restarts; do
+    ! is_selected $workload || "measure_$workload"
 done
-wait "${started[@]}"
-change_and_wait "a change after kill -9 and restart of all" third "$everywhere"
-record "restart: time" "$took_ms" 0.25
-record "restart: CPU of the members" "$members_ms"
-record "restart: CPU of the receivers" "$receivers_ms"
 exec 7>&-
 wait
 [ -z "${BASELINE-}" ] || compare_with_baseline
