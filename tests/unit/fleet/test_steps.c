@@ -1024,6 +1024,18 @@ static void new_times_show_nothing_of_a_change(void **state)
     assert_int_equal(advance(fleet), 1 | 1U << 7);
 }
 
+static void an_unknown_change_is_not_shown_outside_its_folder(void **state)
+{
+    struct fleet *fleet = *state;
+    extent_release(&fleet->extent);
+    extent_add(&fleet->extent, BYTES_LITERAL("/a/"), NULL);
+    fleet->hosts[0].prefix = BYTES_LITERAL("/");
+    fleet->hosts[0].shown = BYTES_LITERAL("/b/");
+    advance(fleet);
+    succeed(fleet, 1);
+    assert_int_equal(advance(fleet), 3);
+}
+
 /* ---- waves ---- */
 
 static void set_limit(struct fleet *fleet, uint32_t hosts)
@@ -1331,6 +1343,7 @@ int main(void)
         WITH_FLEET(a_step_needs_a_host_that_shows_the_change),
         WITH_FLEET(a_step_waits_for_a_host_that_may_show_the_change),
         WITH_FLEET(new_times_show_nothing_of_a_change),
+        WITH_FLEET(an_unknown_change_is_not_shown_outside_its_folder),
         WITH_FLEET(a_step_admits_its_hosts_in_waves),
         WITH_FLEET(a_silent_host_fails_a_last_step_that_has_further_waves),
         WITH_FLEET(a_host_with_a_problem_delays_only_its_own_wave),
