@@ -143,13 +143,18 @@ static int64_t first_success_ms(const struct world *world, const struct fact *fa
 static void check_evidence(const struct world *world, const struct fact *before)
 {
     enum evidence best = EVIDENCE_NONE;
+    /* After a compaction that came before the pin, nobody knows which subfolders have changed. */
+    bool may_be_unknown = store_compact_revision(world->source.newest.store) >
+                          world->source.log[before->good].revision;
     bool has_subfolder = false, has_blind = false;
     for (const struct agent *agent = world->agents; agent < world->agents + AGENT_COUNT; agent++) {
         enum evidence evidence = evidence_of(agent, before);
         if (agent->absent_ms >= now_ms(world) - HEALTHY_MS)
             continue;
+        if (may_be_unknown && (agent->is_old || judge_part_view(agent) != world->folder))
+            evidence = EVIDENCE_NONE;
         if (evidence && agent->unable_ms >= now_ms(world) - HEALTHY_MS)
-            evidence--;
+            evidence = may_be_unknown ? EVIDENCE_NONE : evidence - 1;
         has_subfolder |= !agent->is_old && judge_part_view(agent) != part_of(agent);
         has_blind |= evidence == EVIDENCE_NONE && judge_is_admitted(agent);
         best = evidence > best ? evidence : best;
@@ -220,9 +225,7 @@ static void check_result(struct world *world, size_t entry)
     }
     world->totals[TOTAL_PAUSED_RESULTS] += before->is_paused;
     if (result->outcome == ROLLOUT_UNDONE)
-        judge_require(world,
-                      content_of(world, entry_of(world, world->record.confirmed)) ==
-                          content_of(world, before->good),
+        judge_require(world, content_of(world, fact->good) == content_of(world, before->good),
                       "a failed state was confirmed");
 }
 

@@ -177,10 +177,16 @@ static void inject(struct world *world, enum fault fault)
 /* Independent events rarely come while most hosts have a change, and that is when a limit matters. */
 static void interrupt_attempt(struct world *world)
 {
-    static const enum fault faults[] = {FAULT_withdrawals, FAULT_withdrawals, FAULT_aborts,
-                                        FAULT_promotions,  FAULT_restarts,    FAULT_pauses};
-    if (world->has_limits && judge_count_admitted(world) > 2 && below(world, 400) == 0)
+    static const enum fault faults[] = {FAULT_withdrawals, FAULT_aborts, FAULT_promotions,
+                                        FAULT_restarts, FAULT_pauses};
+    if (!world->has_limits || judge_count_admitted(world) < 3 || below(world, 300))
+        return;
+    if (below(world, 3)) {
         inject(world, faults[below(world, ARRAY_COUNT(faults))]);
+        return;
+    }
+    for (struct agent *agent = world->agents; agent < world->agents + AGENT_COUNT; agent++)
+        agent->is_broken = !judge_is_admitted(agent) && below(world, 2);
 }
 
 static void run_faults(struct world *world)
