@@ -228,6 +228,17 @@ static void run_faults(struct world *world)
 
 /* ---- the end of a run ---- */
 
+/* An absence during the faults is often over before the leader's patience. */
+static void silence_listed_host(struct world *world)
+{
+    struct agent *agent = &world->agents[below(world, AGENT_COUNT)];
+    if (agent->state != AGENT_RUNNING || !(judge_is_admitted(agent) || judge_is_held(agent)))
+        return;
+    trace(world, "host%td falls silent", agent - world->agents);
+    agent_crash(agent);
+    agent->state = AGENT_SWITCHED_OFF;
+}
+
 /* Runs until is_done, and reports rule as violated if that takes too long. A blocked rollout gets
  * "rollout retry". */
 static void settle(struct world *world, bool (*is_done)(struct world *world), const char *rule)
@@ -336,6 +347,7 @@ static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
     operator_set_policy(world);
 
     run_faults(world);
+    silence_listed_host(world);
     settle(world, has_nothing_to_await, "a rollout waits for hosts that are absent or failing");
     repair_hosts(world);
     settle(world, judge_is_settled, "a rollout does not end although its hosts are connected");
