@@ -178,6 +178,7 @@ static void turn_shown(struct checked *checked)
         checked->applied = checked->content;
     checked->was_applied = false;
     checked->was_on_trial = trial_is_running(checked->received->mirror);
+    checked->previous = checked->content;
     checked->content = content;
     checked->content_revision = store_revision(store);
 }
@@ -199,7 +200,10 @@ void checked_step(struct checked *checked)
         (hook->outcome == HOOK_SUCCEEDED && hook->last >= checked->content_revision);
     gate_note_hook(checked->gate, hook);
     /* A host that is past the revision of its attempt's return is on trial for a later attempt. */
-    checked->was_on_trial |= trial_is_running(checked->shown.mirror);
+    if (!checked->was_on_trial && trial_is_running(checked->shown.mirror)) {
+        checked->was_on_trial = true;
+        checked->before_trial = checked->previous;
+    }
     turn_shown(checked);
     struct mirror *received = checked->received->mirror;
     if (checked->before_trial != checked->content && !trial_is_running(received) &&

@@ -19,6 +19,7 @@ struct checked {
     kv_rev checked_revision;               /* 0: no check runs */
     uint64_t candidate, accepted, content; /* digests of values; the last one is shown */
     uint64_t applied;        /* the last one before content on which the commands have succeeded */
+    uint64_t previous;       /* the one before content */
     uint64_t before_trial;   /* the last content that was not on trial, or that of the start */
     struct hook_status hook; /* of those commands; the owner may set it */
     kv_rev content_revision;
