@@ -77,7 +77,7 @@ void pace_step(struct world *world)
             agent->hurried_ms = 0;
         /* Hosts go back with the undo, which waits while the leader can write nothing. */
         if (agent->hurried_ms && world->is_full && world->record.state == ROLLOUT_UNDOING)
-            agent->hurried_ms = now_ms(world);
+            agent->hurried_ms = world->allowed_ms[AGENT_COUNT] = now_ms(world);
         judge_require(world, !agent->hurried_ms || now_ms(world) - agent->hurried_ms <= LAG_MS,
                       "a healthy host waits although --at-once was given");
     }
