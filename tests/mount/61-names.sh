@@ -15,6 +15,7 @@ form
 prepare() { until_true "$*" "$program" "$@" --data "$(data_of a)"; }
 prepare put /app/port 1
 prepare put /app/port 2
+prepare put /staged/port 1
 prepare rollout set /staged
 prepare rollout pause /staged -m why
 prepare host invite web --prefix /app/

@@ -28,6 +28,7 @@ reaches() { # SERIES AT_LEAST
 }
 put() { "$program" put --data "$(data_of a)" "$@" >"$work/out"; }
 
+put '/odd "name"/conf' 1
 "$program" rollout set --data "$(data_of a)" '/odd "name"' >"$work/out" 2>&1
 has_rollouts() { scrape "$1" | grep -F 'concordfs_rollout_steps{folder="/odd%20%22name%22/"} 3'; }
 for name in a b c; do until_true "the policy in the metrics of $name" has_rollouts "$name"; done

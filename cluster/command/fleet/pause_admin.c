@@ -6,6 +6,7 @@
 
 #include "cluster/command/fleet/rollout_admin.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/reader.h"
 #include "cluster/command/member_table.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
@@ -96,16 +97,19 @@ static enum err_code try_begin(struct invocation *invocation, const struct rollo
     return code;
 }
 
-/* A mistyped name would protect nothing. It is no error, because the incident may have deleted the
- * folder. */
-static void warn_if_missing(struct invocation *invocation)
+/* A mistyped name would protect nothing. The history counts, because the incident may have deleted
+ * the folder. */
+static enum err_code check_known(struct invocation *invocation, struct err *err)
 {
-    bool exists = true;
-    if (client_has_entries(&invocation->client, invocation->location.scope, &exists,
-                           &(struct err){0}) == ERR_OK &&
-        !exists)
-        cmd_warn(invocation->command, "\"%s\" does not exist; check its name",
-                 invocation_path(invocation));
+    bool is_known;
+    enum err_code code =
+        reader_has_existed(&invocation->client, invocation->location.scope, false, &is_known, err);
+    if (code || is_known)
+        return code;
+    return err_set(err, ERR_NOT_FOUND,
+                   "\"%s\" does not exist, so nothing was paused; check its name%s, or create it",
+                   invocation_path(invocation),
+                   invocation->data ? " (with --data, it is a key such as \"/web\")" : "");
 }
 
 enum err_code pause_begin(struct invocation *invocation, struct bytes folder, const char *reason,
@@ -117,6 +121,8 @@ enum err_code pause_begin(struct invocation *invocation, struct bytes folder, co
     enum err_code code = client_require_level(&invocation->client, LEVEL_PAUSES, "a pause", err);
     if (!code)
         code = rollout_check_folder(invocation, folder, err);
+    if (!code && folder.size > 1) /* the top always exists */
+        code = check_known(invocation, err);
     if (!code)
         code = read_author(&invocation->client, &author, err);
     struct rollout_pause pause = {.folder = folder,
@@ -129,8 +135,6 @@ enum err_code pause_begin(struct invocation *invocation, struct bytes folder, co
         while (code == ERR_CONFLICT);
     if (!code && rollout_pauses_find(buf_bytes(&old.stored), folder, &earlier))
         warn_of_pause(invocation, &earlier, "gets the new reason; it was already");
-    if (!code)
-        warn_if_missing(invocation);
     pause_list_release(&old);
     buf_release(&author);
     return code;
