@@ -62,7 +62,7 @@ void audit_command_resolve(const char *operand, struct bytes key)
     for (int i = 0; i < line->count; i++) {
         is_replaced |= line->words[i] == operand;
         if (line->words[i] == operand)
-            audit_add(words, key);
+            audit_add(words, key.size ? key : BYTES_LITERAL("/"));
         else
             add_typed(words, line->words[i]);
     }
