@@ -264,7 +264,11 @@ static void print_order(struct invocation *invocation, const struct rollout_orde
     else if (order->request == ROLLOUT_REQUEST_RETRY)
         buf_append_format(&text, "cleared the lost hosts and delays\n");
     else if (rollout_order_only_hurries(order))
-        buf_append_format(&text, "sent the remaining hosts back\n");
+        buf_append_format(
+            &text, "sent the remaining hosts back%s\n",
+            rollout_view_base(&order->after)
+                ? "; unconfirmed changes are still in the folder, and another abort takes them back"
+                : "");
     if (after->state != ROLLOUT_ENDED && (!count || rollout_view_base(&order->after)))
         rollout_format_state(&order->after, clock_wall_ns(clock_system()), &text);
     if (after->is_promoted || rollout_is_going_back(after))
