@@ -329,7 +329,7 @@ struct rollout_record {
     /* Level 9, RUNNING: PROMOTE has met a limit. The attempt admits all hosts in waves, without
      * bakes or failures, and then ends as ROLLOUT_PROMOTED. An abort or a withdrawal can end it. */
     bool is_promoted;
-    /* A hash of the pauses during which it was promoted, or 0. Any other pause stops it. */
+    /* When the newest pause during which it was promoted began, or 0. A later pause stops it. */
     uint64_t overridden_pauses;
     struct rollout_way_back way_back;
 };
