@@ -176,6 +176,8 @@ static void explain_no_hosts(struct adviser *self)
         buf_append_format(&self->text, " of the group \"%s\"", policy->steps[record->step].group);
     add_note(self, "no_hosts", ADVICE_BLOCKING,
              " can try the change; the rollout continues when one connects");
+    if (record->progress.applied) /* so the step needs particular hosts */
+        suggest_for_hosts(self, has_vanished);
     if (!may_be_harmful(record))
         suggest_promotion(self);
 }
@@ -364,7 +366,9 @@ static const struct rollout_result *find_withdrawal(const struct rollout_record 
 
 bool rollout_advice_needs_hosts(const struct rollout_view *view)
 {
-    return view->record.losses.lost || rollout_view_phase(view) == ROLLOUT_PHASE_UNTESTED;
+    enum rollout_phase phase = rollout_view_phase(view);
+    return view->record.losses.lost || phase == ROLLOUT_PHASE_UNTESTED ||
+           (phase == ROLLOUT_PHASE_NO_HOSTS && view->record.progress.applied);
 }
 
 void rollout_advise(const struct advice_facts *facts, struct rollout_advice *ret)

@@ -999,11 +999,14 @@ static void a_step_waits_for_a_host_that_may_show_the_change(void **state)
     divide_services(fleet);
     disconnect(fleet, 7);
     disconnect(fleet, 8);
+    fleet->entries[8].report.has_stopped = true;
     fleet->now_ms += STEPS_PATIENCE_MS;
     advance(fleet);
     succeed(fleet, 1);
     assert_int_equal(advance(fleet), 1);
     assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_HOSTS);
+    assert_string_equal(fleet->decision.progress.excused_hosts,
+                        "h7: absent, and shows the change; h8: absent, and shows the change");
     fleet->hosts[3].shown = fleet->hosts[3].prefix;
     fleet->hosts[3].may_show_less = true;
     assert_int_equal(advance(fleet), 1 | 1U << 3);
