@@ -70,7 +70,9 @@ static bool has_result(const struct steps_input *input, const struct roster_host
                census_failure(input, host, change.revision);
     bool rejects_return =
         report->rejection.outcome == HOOK_FAILED && report->rejection.last > change.revision;
-    return rejects_return || (is_unreached(input, host) && report->tested == input->admitted.test);
+    /* After a member's restart, an absent host's report may be an older one of another member. */
+    return rejects_return || (host->presence.is_connected && is_unreached(input, host) &&
+                              report->tested == input->admitted.test);
 }
 
 static bool is_within_patience(const struct steps_input *input, struct wave_times times,

@@ -1251,6 +1251,17 @@ static void hosts_with_nothing_to_lose_need_no_wave(void **state)
     assert_int_equal(bits_of(&fleet->wave), 1);
 }
 
+static void an_old_report_of_an_absent_host_ends_no_wave(void **state)
+{
+    struct fleet *fleet = *state;
+    turn_back(fleet, 4);
+    assert_int_equal(go_back(fleet), 0xe);
+    /* Its member restarts, and an earlier one has a report from before the change. */
+    report(fleet, 0, BASE, HOOK_SUCCEEDED);
+    disconnect(fleet, 0);
+    assert_int_equal(go_back(fleet), 0xe);
+}
+
 static void a_host_loses_its_place_on_the_way_back(void **state)
 {
     struct fleet *fleet = *state;
@@ -1357,6 +1368,7 @@ int main(void)
         WITH_FLEET(a_paused_attempt_can_fail),
         WITH_FLEET(a_way_back_waits_for_each_result),
         WITH_FLEET(hosts_with_nothing_to_lose_need_no_wave),
+        WITH_FLEET(an_old_report_of_an_absent_host_ends_no_wave),
         WITH_FLEET(a_host_loses_its_place_on_the_way_back),
         WITH_FLEET(absent_hosts_go_back_last),
     };
