@@ -1126,6 +1126,39 @@ static void hosts_that_return_before_the_confirmation_get_waves(void **state)
     assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
 }
 
+static void a_bake_that_becomes_the_last_begins_anew(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.bake_ms = 1000;
+    fleet->record.policy.max_parallel = 1;
+    advance(fleet);
+    succeed(fleet, 1);
+    advance(fleet);
+    fleet->now_ms += 1000;
+    decide(fleet); /* it requests the final test */
+    for (size_t i = 1; i < HOSTS; i++)
+        fleet->entries[i].connected_ms = fleet->now_ms;
+    set_steps(fleet, "100%");
+    assert_int_equal(advance(fleet), 3);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+}
+
+static void a_host_that_stops_answering_is_not_owed_a_wave_for_ever(void **state)
+{
+    struct fleet *fleet = *state;
+    set_limit(fleet, HOSTS);
+    /* h0 has answered an earlier test of this attempt. */
+    fleet->entries[0].report.tested = fleet->test;
+    fleet->test = fleet->clock.test = steps_next_test(++fleet->revision);
+    answer(fleet, 1);
+    for (size_t i = 1; i < HOSTS; i++)
+        report(fleet, i, TARGET, HOOK_SUCCEEDED);
+    fleet->now_ms += STEPS_TEST_MS + 1;
+    assert_int_equal(answer(fleet, 1), 0xffffe);
+    answer(fleet, 1);
+    assert_int_equal(fleet->decision.verdict, STEPS_CONFIRM);
+}
+
 static void a_promotion_has_waves_but_no_bakes_or_failures(void **state)
 {
     struct fleet *fleet = *state;
@@ -1363,6 +1396,8 @@ int main(void)
         WITH_FLEET(a_host_with_a_problem_delays_only_its_own_wave),
         WITH_FLEET(a_host_that_stops_keeps_its_place_for_a_while),
         WITH_FLEET(hosts_that_return_before_the_confirmation_get_waves),
+        WITH_FLEET(a_bake_that_becomes_the_last_begins_anew),
+        WITH_FLEET(a_host_that_stops_answering_is_not_owed_a_wave_for_ever),
         WITH_FLEET(a_promotion_has_waves_but_no_bakes_or_failures),
         WITH_FLEET(a_pause_admits_and_confirms_nothing),
         WITH_FLEET(a_paused_attempt_can_fail),
