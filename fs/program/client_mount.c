@@ -92,22 +92,6 @@ static void on_hook_changed(struct mount *mount)
 
 /* ---- mounting ---- */
 
-/* The cluster knows only the invitation's prefix. A rollout may therefore try a change on this
- * mount, which does not show it, and then send it to all others at once. */
-static void warn_of_narrow_prefix(struct client_mount *self, struct bytes invited)
-{
-    const char *prefix = self->mount.options->fs.prefix;
-    if (bytes_equal(bytes_of_text(prefix), invited))
-        return;
-    char *line =
-        mem_xformat("warning: -o prefix=%s does not narrow a rollout, so a change of another "
-                    "folder of \"%s\" may pass its first step here, untested; give each "
-                    "folder its own invitation and its own policy",
-                    prefix, self->core.prefix);
-    daemon_announce(&self->core.daemon, line);
-    free(line);
-}
-
 static void mount_copy(struct client_mount *self, const struct mirror_state *state)
 {
     struct err err = {0};
@@ -127,8 +111,6 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
         fail(&self->mount, &err);
         return;
     }
-    if (self->core.is_first)
-        warn_of_narrow_prefix(self, state->source.prefix);
     client_core_commit(&self->core);
     mount_serve(&self->mount, NULL,
                 self->core.host.refusal.code ? self->core.host.refusal.text : NULL);

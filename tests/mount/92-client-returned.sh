@@ -46,10 +46,7 @@ note_client "$work/whole"
 ! grep warning "$work/err" || wrong "the invitation's own prefix causes a warning"
 ends 0 "$program" mount --join "$invitation" --name web -o prefix=/app/web/ "$work/web"
 note_client "$work/web"
-says 'warning: -o prefix=/app/web/ does not narrow a rollout.*its own invitation and its own policy'
-"$program" umount "$work/web"
-ends 0 "$program" mount "$work/web"
-! grep warning "$work/err" || wrong "a later start repeats the warning"
+! grep warning "$work/err" || wrong "a subfolder causes a warning"
 mkdir "$app/proxy"
 ends 0 "$program" rollout set "$app/web" --steps 1,100%
 refused "an invitation for only that folder" rollout set "$app/proxy" --steps 1,100%
