@@ -237,16 +237,12 @@ static void check_arrivals(struct host *host)
     struct copy *copy = host->mirror->current;
     struct buf seen = {0};
     struct kv_request request = {
-        .kind = KV_RANGE,
-        .range = {.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("\0"), .want_lists = true}};
+        .kind = KV_RANGE, .range = {.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("\0")}};
     CHECK(store_read(copy_store(copy), &request, 0) == ERR_OK);
     const struct seen_arrival *before = (const struct seen_arrival *)host->arrivals.data;
     for (size_t i = 0; i < request.result.range.count; i++) {
         const struct kv_item *item = &request.result.range.items[i];
-        /* One content can have different lists of pieces. */
-        struct seen_arrival now = {hash_bytes(0, item->key),
-                                   item->size > VALUE_INLINE_MAX ? item->size
-                                                                 : hash_bytes(0, item->value),
+        struct seen_arrival now = {hash_bytes(0, item->key), hash_bytes(0, item->value),
                                    arrival_of(copy, item->key)};
         for (size_t j = 0; j < host->arrivals.size / sizeof now; j++)
             require(before[j].key != now.key || now.time > before[j].time ||
