@@ -228,8 +228,11 @@ static void end_unconfirmed(struct site *site, struct attempt *attempt)
                            machine->boot_ms > site->now_ms - SECONDS(2);
         bool is_clean = has_stopped && host->accident_ms < attempt->began_ms;
         has_stops |= has_stopped;
+        /* An attempt without files has a heartbeat, which only a renderer leaves out. */
+        bool has_reloaded = attempt->affected[machine->number] ||
+                            (!attempt->changed && machine->kind != CLIENT_RENDERER);
         /* The leader knows that a host is unaffected only from its report. */
-        bool is_spared = !attempt->affected[machine->number] && is_fit(machine);
+        bool is_spared = !has_reloaded && is_fit(machine);
         has_only_stops &= (is_clean && !attempt->had_no_choice) || is_spared;
         if (has_stopped && host->accident_ms < machine->contact_ms && host->killer == attempt)
             host->killer = NULL;
