@@ -206,9 +206,12 @@ void checked_step(struct checked *checked)
     }
     turn_shown(checked);
     struct mirror *received = checked->received->mirror;
-    if (checked->before_trial != checked->content && !trial_is_running(received) &&
-        digest_values(checked, received) == checked->content)
+    /* The trial has ended without a change of the files. */
+    if ((checked->before_trial != checked->content || checked->was_on_trial) &&
+        !trial_is_running(received) && digest_values(checked, received) == checked->content) {
         checked->before_trial = checked->content;
+        checked->was_on_trial &= trial_is_running(checked->shown.mirror);
+    }
     gate_turn(checked->gate, true);
 }
 
