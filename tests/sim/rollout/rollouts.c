@@ -295,10 +295,12 @@ static void run_for(struct world *world, int64_t duration_ms)
         step(world);
 }
 
+/* A host that is not admitted may still be failing on files from before the policy. */
 static bool is_about_to_fail(struct world *world)
 {
     for (const struct agent *agent = world->agents; agent < world->agents + AGENT_COUNT; agent++)
-        if (agent->hook.is_running && agent->result.outcome == HOOK_FAILED)
+        if (judge_is_admitted(agent) && agent->hook.is_running &&
+            agent->result.outcome == HOOK_FAILED)
             return true;
     return judge_is_settled(world);
 }
