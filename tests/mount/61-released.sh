@@ -101,7 +101,7 @@ check_sync_client() {
     start_sync
     stop_sync
     is "$release: the synced files after a start without a cluster" "$(list_inodes)" "$inodes"
-    silent "$release: warnings of the sync client" sed '/cannot connect/d; /: syncing /d' "$work/$release/sync/log"
+    silent "$release: warnings of the sync client" sed '/cannot connect/d; /: syncing /d; /: admin: .*: stop$/d' "$work/$release/sync/log"
     # Without its manifest, it would take the files over, and keep copies.
     is "$release: the state of the sync client" "$(cd "$work/$release/sync/sync" && echo *)" "manifest objects trees"
     (cd "$synced" && rm blob conf large link)

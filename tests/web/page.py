@@ -508,6 +508,7 @@ class Test:
         self.run("wait")
 
     def shows_a_pause(self) -> None:
+        self.run("put", "/other/conf", "1")
         self.run("rollout", "pause", "/other", "-m", HTML)
         page = self.open("cluster")
         page.wait_for(".problems li", "Paused: /other/ by", HTML)

@@ -97,7 +97,8 @@ static void a_transaction_shows_only_its_settings(void **state)
     struct buf command = {0};
     struct kv_op unset = {.kind = KV_OP_DELETE, .del.key = BYTES_LITERAL(KV_CONFIG_PREFIX "quota")};
     struct kv_op ops[] = {
-        {.kind = KV_OP_PUT, .put = {BYTES_LITERAL("/password"), BYTES_LITERAL("sesame")}},
+        {.kind = KV_OP_PUT,
+         .put = {.key = BYTES_LITERAL("/password"), .value = BYTES_LITERAL("sesame")}},
         {.kind = KV_OP_TXN, .txn = {.failure = &unset, .failure_count = 1}},
     };
     struct kv_request request = {.kind = KV_TXN,
