@@ -168,7 +168,13 @@ static void note_health(struct agent *agent, const struct gate_state *state)
     if (time_ms - agent->contact_ms > RECONNECT_MAX_MS)
         agent->absent_ms = time_ms;
     bool has_copy = state->mirror.source.cluster_id == agent->world->source.cluster_id;
-    if (is_failing || !has_copy || agent->is_stalled || agent->absent_ms == time_ms)
+    /* A host that needs a seed gets none, and no test, while the confirmed state is unreadable. */
+    kv_rev base = agent->world->record.base;
+    if (state->mirror.is_connected || state->mirror.is_seeding || !base ||
+        base >= store_compact_revision(agent->world->source.newest.store))
+        agent->fed_ms = time_ms;
+    bool is_starved = time_ms - agent->fed_ms > HEALTHY_MS;
+    if (is_failing || !has_copy || is_starved || agent->is_stalled || agent->absent_ms == time_ms)
         agent->unhealthy_ms = time_ms;
 }
 

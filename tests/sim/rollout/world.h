@@ -86,6 +86,7 @@ struct agent {
     /* When it was last connected to a member with a quorum, and last absent or troubled. A quick
      * reconnect is no absence. */
     int64_t contact_ms, absent_ms, unhealthy_ms;
+    int64_t fed_ms;     /* when it last had a feed, or the confirmed state was not compacted */
     int64_t unable_ms;  /* when a problem last kept its copy from being updated */
     uint64_t part;      /* the digest of what it shows of the folder, when its command last began */
     bool is_changing;   /* that run is for a change of part */
