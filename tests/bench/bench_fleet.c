@@ -206,8 +206,8 @@ struct host {
 };
 
 static size_t host_count, changing_count, changing_peak;
-static size_t broken_count;   /* of deliveries of "broken" */
-static bool holds_reports;    /* during a measurement, so that reports do not add to its time */
+static size_t broken_count; /* of deliveries of "broken" */
+static bool holds_reports;  /* during a measurement, so that reports do not add to its time */
 
 static void host_report(struct host *host)
 {

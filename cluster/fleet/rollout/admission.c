@@ -64,7 +64,8 @@ static size_t find_wave_room(const struct census *census)
     if (input->is_paused && !MUTANT(ROLLOUT_IGNORES_PAUSE))
         return 0;
     if (!rollout_policy_has_limit(&input->record->policy) ||
-        (is_promoted ? MUTANT(ROLLOUT_PROMOTES_ALL) : MUTANT(ROLLOUT_IGNORES_LIMIT)))
+        (is_promoted && MUTANT(ROLLOUT_PROMOTES_ALL)) ||
+        (!is_promoted && MUTANT(ROLLOUT_IGNORES_LIMIT)))
         return SIZE_MAX;
     /* A host of an earlier wave is pending again if the change has cut it off. */
     if (census->roles[ROLE_PENDING] && !is_promoted)

@@ -46,7 +46,7 @@ struct way_back_decision {
     bool is_over;
     struct buf hosts, wave; /* otherwise: for rollout_admitted */
     uint64_t test;
-    uint32_t left;          /* and for rollout_way_back */
+    uint32_t left; /* and for rollout_way_back */
 };
 
 /* Release ret->hosts and ret->wave afterwards. */

@@ -61,7 +61,7 @@ struct pipeline {
     struct wait_timer timer;
     int64_t began_ms, active_ms;
     size_t earlier_attempts; /* that had ended before it began */
-    uint64_t results; /* 1 + their number when it last saw an attempt; or 0 */
+    uint64_t results;        /* 1 + their number when it last saw an attempt; or 0 */
 };
 
 struct observations {

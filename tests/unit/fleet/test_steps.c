@@ -31,9 +31,9 @@ struct fleet {
     struct roster_view roster;
     bool is_paused;
     struct wave_times times; /* of a way back */
-    bool has_probes; /* all hosts have --probe */
-    kv_rev revision; /* the store's; each input advances it */
-    uint64_t test;   /* the last one that the leader has requested */
+    bool has_probes;         /* all hosts have --probe */
+    kv_rev revision;         /* the store's; each input advances it */
+    uint64_t test;           /* the last one that the leader has requested */
 };
 
 /* Lets host report that it shows revision, and that its command had this outcome on it. */
