@@ -17,5 +17,7 @@ int peers_take_turn(const struct target *target);
 void peers_tag(const struct installer *installer, const struct install_step *step, int fd);
 /* Returns true if the file that step has found is as such a client has written it. */
 bool peers_have_written(struct installer *installer, const struct install_step *step);
+/* The same, but false for a copy of such a file, as by "cp -a", if the filesystem can tell. */
+bool peers_have_created(struct installer *installer, const struct install_step *step);
 
 #endif
