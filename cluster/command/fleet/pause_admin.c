@@ -98,13 +98,20 @@ static enum err_code try_begin(struct invocation *invocation, const struct rollo
 }
 
 /* A mistyped name would protect nothing. The history counts, because the incident may have deleted
- * the folder. */
-static enum err_code check_known(struct invocation *invocation, struct err *err)
+ * the folder. The top of the store or of a mount exists without any key. */
+static enum err_code check_known(struct invocation *invocation, struct bytes folder,
+                                 struct err *err)
 {
+    const struct location *location = &invocation->location;
+    struct rollout_view view;
     bool is_known;
+    if (!location->scope.key.size || (location->path && access(location->path, F_OK) == 0))
+        return ERR_OK;
     enum err_code code =
-        reader_has_existed(&invocation->client, invocation->location.scope, false, &is_known, err);
-    if (code || is_known)
+        reader_has_existed(&invocation->client, location->scope, false, &is_known, err);
+    if (!code && !is_known)
+        code = rollout_view_read(&invocation->client, folder, &view, err);
+    if (code || is_known || view.record.state != ROLLOUT_ENDED)
         return code;
     return err_set(err, ERR_NOT_FOUND,
                    "\"%s\" does not exist, so nothing was paused; check its name%s, or create it",
@@ -121,8 +128,8 @@ enum err_code pause_begin(struct invocation *invocation, struct bytes folder, co
     enum err_code code = client_require_level(&invocation->client, LEVEL_PAUSES, "a pause", err);
     if (!code)
         code = rollout_check_folder(invocation, folder, err);
-    if (!code && folder.size > 1) /* the top always exists */
-        code = check_known(invocation, err);
+    if (!code)
+        code = check_known(invocation, folder, err);
     if (!code)
         code = read_author(&invocation->client, &author, err);
     struct rollout_pause pause = {.folder = folder,

@@ -12,7 +12,7 @@ int pause_take_reason(const struct option_use *use);
 /* Pauses folder in the name of the calling user. It replaces an earlier pause of the same folder.
  * Errors:
  *   NOT_CAPABLE  the cluster is below LEVEL_PAUSES
- *   NOT_FOUND    folder does not exist, nor is it in the history
+ *   NOT_FOUND    folder has no policy, does not exist, and is not in the history
  *   INVALID      folder is a file; the list of pauses is full */
 enum err_code pause_begin(struct invocation *invocation, struct bytes folder, const char *reason,
                           struct err *err) MUST_USE;
