@@ -993,6 +993,25 @@ static void a_step_needs_a_host_that_shows_the_change(void **state)
     assert_int_equal(fleet->decision.step, 1);
 }
 
+static void a_lost_host_that_shows_the_change_bakes_after_the_trial(void **state)
+{
+    struct fleet *fleet = *state;
+    for (size_t host = 0; host < 2; host++) {
+        lose(fleet, host);
+        begin(fleet, host + 2, 0);
+    }
+    for (size_t i = 0; i < HOSTS; i++)
+        fleet->hosts[i].shown = bytes_of_text(i == 1 ? "/a/web/" : "/a/db/");
+    fleet->record.policy.bake_ms = 1000;
+    assert_int_equal(answer(fleet, 0), 1);
+    assert_int_equal(show_target(fleet, 0, HOOK_SUCCEEDED), 1);
+    fleet->now_ms += 1000;
+    decide(fleet);
+    assert_int_equal(answer(fleet, 0), 3);
+    assert_int_equal(show_target(fleet, 1, HOOK_SUCCEEDED), 3);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_BAKE);
+}
+
 static void a_step_waits_for_a_host_that_may_show_the_change(void **state)
 {
     struct fleet *fleet = *state;
@@ -1388,6 +1407,7 @@ int main(void)
         WITH_FLEET(only_a_step_with_an_affected_host_bakes),
         WITH_FLEET(a_one_shot_host_is_not_admitted_nor_forgiven),
         WITH_FLEET(a_step_needs_a_host_that_shows_the_change),
+        WITH_FLEET(a_lost_host_that_shows_the_change_bakes_after_the_trial),
         WITH_FLEET(a_step_waits_for_a_host_that_may_show_the_change),
         WITH_FLEET(new_times_show_nothing_of_a_change),
         WITH_FLEET(an_unknown_change_is_not_shown_outside_its_folder),
