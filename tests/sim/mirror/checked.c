@@ -115,7 +115,11 @@ static void start(struct checked *checked)
     struct mirror *shown = checked->shown.mirror;
     kv_observe(mirror_kv(shown), &checked->observer);
     require(shown->current || !checked->content, "the accepted copy is gone after a restart");
-    checked->content = checked->accepted = digest_values(checked, shown);
+    checked->accepted = digest_values(checked, shown);
+    /* A crash can come after a state is stored, and before a turn has shown it. */
+    if (checked->accepted != checked->content)
+        checked->previous = checked->content;
+    checked->content = checked->accepted;
     if (!trial_is_running(shown))
         checked->before_trial = checked->content;
     checked->was_applied = true;
