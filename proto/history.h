@@ -108,7 +108,9 @@ struct history_change {
     struct history_scope scope;
     kv_rev revision;
     struct bytes name; /* PIN, UNPIN */
-    bool may_be_empty; /* RESTORE: if the source has nothing at the key, delete the scope */
+    /* If the source has nothing at the key, RESTORE deletes the scope, and PIN (level 9) keeps
+     * that absence. */
+    bool may_be_empty;
     /* RESTORE, PUBLISH */
     kv_rev unchanged_since; /* not 0: applies only if the scope is as it was at this revision */
     struct bytes message;   /* for the note */

@@ -624,9 +624,11 @@ enum err_code plan_pin(const struct history_source *source, const struct history
     struct tree_comparison comparison = {.scope = change->scope, .after = change->revision};
     struct kv_name name;
     enum err_code code = begin(source, change, &name, ret);
-    if (!code && !name.is_directory && change->scope.key.size)
-        code = err_set(source->err, ERR_NOT_FOUND, "no such folder existed at that point");
-    if (!code)
-        code = gather_all(source, change, comparison, true, (struct plan_paths){0}, ret);
+    if (code)
+        return code;
+    bool exists = name.is_directory || !change->scope.key.size;
+    if (!exists && (!change->may_be_empty || name.has_value || name.has_node))
+        return err_set(source->err, ERR_NOT_FOUND, "no such folder existed at that point");
+    code = gather_all(source, change, comparison, exists, (struct plan_paths){0}, ret);
     return code ? code : finish(source, ret);
 }

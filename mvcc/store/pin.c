@@ -5,6 +5,8 @@
 #include "mvcc/index/pinned.h"
 #include "mvcc/store/rename.h"
 #include "mvcc/store/restore.h"
+#include "mvcc/store/store_internal.h"
+#include "proto/level.h"
 
 /* Returns the key that append writes for a pin, in the arena of txn. */
 static struct bytes key_of(struct txn *txn, void (*append)(struct buf *, kv_rev), kv_rev id)
@@ -87,6 +89,7 @@ enum err_code pin_create(struct txn *txn, const struct history_source *source,
     struct history_change exact = *change;
     struct plan plan;
     exact.revision = change->revision ? change->revision : source->newest;
+    exact.may_be_empty &= txn->store->level >= LEVEL_EMPTY_PINS;
     enum err_code code = check_new(source, change);
     if (!code)
         code = plan_pin(source, &exact, &plan);

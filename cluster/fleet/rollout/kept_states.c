@@ -58,8 +58,10 @@ static void follow_list(struct kept_states *kept, struct history_scope scope,
             continue;
         kept->states[kept->pinning].is_tried = true;
         change_pin(kept,
-                   (struct history_change){
-                       .action = HISTORY_PIN, .scope = scope, .revision = wish->source},
+                   (struct history_change){.action = HISTORY_PIN,
+                                           .scope = scope,
+                                           .revision = wish->source,
+                                           .may_be_empty = true},
                    wish->name);
         return;
     }
