@@ -100,8 +100,10 @@ const struct rollout_result *rollout_unconfirmed_failure(const struct rollout_re
 {
     const struct rollout_result *last = &record->results[0];
     bool has_failed = record->result_count && last->outcome == ROLLOUT_FAILED;
-    /* A failure that lies before base has been confirmed or undone since. */
-    return has_failed && record->base && last->first > record->base ? last : NULL;
+    /* A failure that lies before base has been confirmed or undone since. On a way back, base moves
+     * only after the last wave. */
+    bool is_undone = record->state == ROLLOUT_UNDOING && record->way_back.undo;
+    return has_failed && !is_undone && record->base && last->first > record->base ? last : NULL;
 }
 
 enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes)

@@ -288,7 +288,8 @@ struct rollout_record {
     struct rollout_policy policy;
     enum rollout_request request;
     /* Level 9. The request, ABORT or PROMOTE, ignores the limit. During a way back, such an ABORT
-     * only releases the remaining hosts. It ends with the request. UNSET is always at once. */
+     * only releases the remaining hosts, unless a promotion waits for them. It ends with the
+     * request. UNSET is always at once. */
     bool is_at_once;
     enum rollout_state state;
     /* No host is sent an older state. A new record has the cluster's newest revision here, its

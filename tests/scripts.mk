@@ -277,6 +277,7 @@ SHORT_TESTS = \
 	tests/script/refusals \
 	tests/script/renewal \
 	tests/script/right-cluster \
+	tests/script/rollout-compacted \
 	tests/script/rollout-pins \
 	tests/script/rollout-reboot \
 	tests/script/rollout-pause \

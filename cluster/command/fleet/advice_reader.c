@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/command/fleet/staged_files.h"
 #include "cluster/command/rollout_view.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/rollout/extent.h"
@@ -85,9 +86,12 @@ void advice_read(struct client *client, const struct location *location,
                      pause_list_read(client, true, &pauses, &(struct err){0}) == ERR_OK &&
                      pause_list_find(&pauses, view->folder, &pause);
     char *pause_path = has_pause ? path_of(location, pause.folder) : NULL;
+    bool has_failed = rollout_unconfirmed_failure(&view->record);
     struct advice_facts facts = {.view = view,
                                  .hosts = survey ? &survey->view : NULL,
                                  .is_overwritten = is_overwritten(client, view),
+                                 .is_undo_impossible =
+                                     has_failed && staged_files_is_undo_impossible(client, view),
                                  .path = path,
                                  .data = socket ? dirname(socket) : NULL,
                                  .pause = has_pause ? &pause : NULL,

@@ -444,6 +444,11 @@ static int submit(struct rollout_command *command, enum rollout_request request)
         rollout_order_only_hurries(&order) || !rollout_unconfirmed_failure(after))
         return CMD_OK;
     (void)fflush(stdout);
+    if (staged_files_is_undo_impossible(&invocation->client, &order.after)) {
+        terminal_print_line(stderr, "concordfs rollout: nothing was undone, because the confirmed "
+                                    "files are compacted; correct the folder with a new change");
+        return CMD_FAILED;
+    }
     terminal_print_line(
         stderr,
         "concordfs rollout: nothing was undone; a second abort undoes all changes "

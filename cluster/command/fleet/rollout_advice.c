@@ -88,7 +88,8 @@ static void suggest_command(struct adviser *self, const char *words, const char 
 
 static void suggest_abort(struct adviser *self)
 {
-    suggest_action(self, "abort", "to take all unconfirmed changes back");
+    if (!self->facts->is_undo_impossible)
+        suggest_action(self, "abort", "to take all unconfirmed changes back");
 }
 
 static void suggest_promotion(struct adviser *self)
@@ -333,7 +334,10 @@ static void explain_way_back(struct adviser *self)
     add_note(self, "way_back", ADVICE_NOTABLE,
              "until its wave, a host keeps the change that was stopped, and no other change goes "
              "out");
-    suggest_action(self, "abort --at-once", "to send all those hosts back now");
+    suggest_action(self, "abort --at-once",
+                   self->record->is_promoted
+                       ? "to abort the promotion, and send those hosts back now"
+                       : "to send all those hosts back now");
 }
 
 static void explain_overwriting(struct adviser *self)

@@ -50,6 +50,7 @@ struct advice_facts {
     const struct rollout_view *view;
     const struct roster_view *hosts;   /* NULL: unknown, so no command names a host */
     bool is_overwritten;               /* a change that waits replaces files of the running one */
+    bool is_undo_impossible;           /* of failed changes: the confirmed files are compacted */
     const char *path;                  /* of the folder in a mount; NULL: commands name its key */
     const char *data;                  /* for --data; NULL: the user is not on a member */
     const struct rollout_pause *pause; /* one that overlaps the folder, or NULL */

@@ -87,18 +87,29 @@ void staged_files_release(struct staged_files *files)
 
 /* The leader may not have tried the pin yet, so its absence proves nothing. A plan of the pin shows
  * whether it is possible. */
-bool staged_files_explain_missing_pin(struct client *client, const struct rollout_view *view,
-                                      struct buf *ret)
+static enum err_code check_pin(struct client *client, const struct rollout_view *view,
+                               struct err *err)
 {
     struct history_query query = {.kind = HISTORY_PIN_PLAN,
                                   .scope = history_scope_of_directory(view->folder),
                                   .revision = rollout_view_base(view)};
     struct history_result result;
-    struct err why = {0};
     if (view->record.state == ROLLOUT_ENDED ||
         find_confirmed_pin(client, view, &(kv_rev){0}) != ERR_NOT_FOUND)
-        return false;
-    enum err_code code = client_query_history(client, &query, &result, &why);
+        return ERR_OK;
+    return client_query_history(client, &query, &result, err);
+}
+
+bool staged_files_is_undo_impossible(struct client *client, const struct rollout_view *view)
+{
+    return rollout_view_base(view) && check_pin(client, view, &(struct err){0}) == ERR_COMPACTED;
+}
+
+bool staged_files_explain_missing_pin(struct client *client, const struct rollout_view *view,
+                                      struct buf *ret)
+{
+    struct err why = {0};
+    enum err_code code = check_pin(client, view, &why);
     if (code == ERR_TOO_WIDE)
         buf_append_format(
             ret,

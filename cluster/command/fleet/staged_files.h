@@ -25,6 +25,8 @@ void staged_files_format(const struct staged_files *files, const char *heading, 
 struct json_t *staged_files_json(const struct staged_files *files);
 void staged_files_release(struct staged_files *files);
 
+/* Returns true if changes are unconfirmed, and the confirmed state is compacted and has no pin. */
+bool staged_files_is_undo_impossible(struct client *client, const struct rollout_view *view);
 /* Returns true, and appends a warning, if the confirmed state has no pin and cannot get one. */
 bool staged_files_explain_missing_pin(struct client *client, const struct rollout_view *view,
                                       struct buf *ret);

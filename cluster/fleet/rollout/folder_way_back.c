@@ -49,6 +49,12 @@ void folder_work_way_back(struct work *work)
         folder_end_way_back(work); /* without that list, feeds keep no host back */
         return;
     }
+    /* Members can send no return, so each wave would only wait for its time to run out. */
+    if (work->are_pins_known &&
+        folder_is_compacted(work, folder_readable(work, work->record.base))) {
+        folder_end_way_back(work);
+        return;
+    }
     if (!input.roster)
         return;
     folder_observe(work, &folder->wave,

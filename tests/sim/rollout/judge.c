@@ -326,7 +326,10 @@ static void follow_leader(struct world *world, const struct rollout_record *old,
     }
     if (request && old->is_at_once)
         pace_hurry(world, fact->promoted == entry && fact->target ? fact->target : fact->good);
-    if (request == ROLLOUT_REQUEST_ABORT && old->is_at_once && fact[-1].held)
+    if (request == ROLLOUT_REQUEST_ABORT && fact[-1].promoted)
+        judge_require(world, record->state != ROLLOUT_RUNNING,
+                      "a promotion has outlasted an abort");
+    else if (request == ROLLOUT_REQUEST_ABORT && old->is_at_once && fact[-1].held)
         judge_require(world, record->state != ROLLOUT_UNDOING || old->state == ROLLOUT_UNDOING,
                       "\"abort --at-once\" has done more than hurry a way back");
     if (fact->held && !fact[-1].held)
