@@ -173,11 +173,14 @@ static void explain_no_hosts(struct adviser *self)
     const struct rollout_record *record = self->record;
     const struct rollout_policy *policy = &record->policy;
     buf_append_format(&self->text, "no connected host");
-    if (record->step < policy->step_count && policy->steps[record->step].kind == ROLLOUT_STEP_GROUP)
+    bool is_group =
+        record->step < policy->step_count && policy->steps[record->step].kind == ROLLOUT_STEP_GROUP;
+    if (is_group)
         buf_append_format(&self->text, " of the group \"%s\"", policy->steps[record->step].group);
     add_note(self, "no_hosts", ADVICE_BLOCKING,
              " can try the change; the rollout continues when one connects");
-    if (record->progress.applied) /* so the step needs particular hosts */
+    /* The step needs hosts that show the change. That of a group would also wait without them. */
+    if (record->progress.applied && !is_group)
         suggest_for_hosts(self, has_vanished);
     if (!may_be_harmful(record))
         suggest_promotion(self);
