@@ -205,6 +205,27 @@ static void pins_belong_to_their_folder(void **state)
         2);
 }
 
+static void a_pin_can_keep_the_absence_of_a_folder(void **state)
+{
+    struct tree *tree = *state;
+    struct history_change request = {
+        .action = HISTORY_PIN, .scope = scope_of("/new/d"), .name = B("x"), .may_be_empty = true};
+    assert_ok(put_file(tree, "/file", B("1")));
+    tree->store->level = LEVEL_EMPTY_PINS - 1;
+    assert_err(change(tree, request), NOT_FOUND);
+    tree->store->level = LEVEL_KNOWN;
+    assert_ok(change(tree, request));
+    struct history_change back = {.action = HISTORY_RESTORE,
+                                  .scope = request.scope,
+                                  .revision = KV_PIN_BASE + newest(tree),
+                                  .may_be_empty = true};
+    assert_ok(put_file(tree, "/new/d/a", B("1")));
+    assert_ok(change(tree, back));
+    assert_err(pin_action(tree, HISTORY_PIN, "/new/d", "y"), NOT_FOUND);
+    request.scope = scope_of("/file");
+    assert_err(change(tree, request), NOT_FOUND);
+}
+
 static void a_pin_of_everything_has_no_system_keys(void **state)
 {
     struct tree *tree = *state;
@@ -366,6 +387,7 @@ int main(void)
         TEST(a_delayed_undo_of_a_rollout_leaves_promoted_files),
         TEST(pinned_content_counts_once),
         TEST(pins_belong_to_their_folder),
+        TEST(a_pin_can_keep_the_absence_of_a_folder),
         TEST(a_pin_of_everything_has_no_system_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
