@@ -154,6 +154,20 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
     judge_shown(agent, changed->revision);
 }
 
+/* While the confirmed state is compacted, a host that needs a seed gets none, and no test. A host
+ * with a wider prefix than the pin's also gets no return after its release. */
+static bool is_unfed(const struct agent *agent, const struct mirror_state *state)
+{
+    const struct world *world = agent->world;
+    kv_rev base = world->record.base;
+    if (!base || base >= store_compact_revision(world->source.newest.store))
+        return false;
+    bool is_wider = strlen(prefixes[agent->host.prefix]) < strlen(prefixes[world->folder]);
+    bool awaits_return = state->revision > base && !state->source.returned_to &&
+                         !judge_is_admitted(agent) && !judge_is_held(agent);
+    return (!state->is_connected && !state->is_seeding) || (is_wider && awaits_return);
+}
+
 static void note_health(struct agent *agent, const struct gate_state *state)
 {
     int64_t time_ms = now_ms(agent->world);
@@ -168,10 +182,7 @@ static void note_health(struct agent *agent, const struct gate_state *state)
     if (time_ms - agent->contact_ms > RECONNECT_MAX_MS)
         agent->absent_ms = time_ms;
     bool has_copy = state->mirror.source.cluster_id == agent->world->source.cluster_id;
-    /* A host that needs a seed gets none, and no test, while the confirmed state is unreadable. */
-    kv_rev base = agent->world->record.base;
-    if (state->mirror.is_connected || state->mirror.is_seeding || !base ||
-        base >= store_compact_revision(agent->world->source.newest.store))
+    if (!is_unfed(agent, &state->mirror))
         agent->fed_ms = time_ms;
     bool is_starved = time_ms - agent->fed_ms > HEALTHY_MS;
     if (is_failing || !has_copy || is_starved || agent->is_stalled || agent->absent_ms == time_ms)
