@@ -75,11 +75,21 @@ static bool has_result(const struct steps_input *input, const struct roster_host
                               report->tested == input->admitted.test);
 }
 
+/* Returns true if the last report of an absent host may be lost (W7). */
+static bool may_lack_reports(const struct steps_input *input, struct wave_times times)
+{
+    const struct report_page *members = input->roster->members;
+    int64_t limit_ms = input->roster->now_ms - STEPS_PATIENCE_MS;
+    for (size_t i = 0; i < members->source_count; i++)
+        if (members->sources[i].started_ms >= limit_ms)
+            return true;
+    return times.watched_ms >= limit_ms;
+}
+
 static bool is_within_patience(const struct steps_input *input, struct wave_times times,
                                int64_t since_ms)
 {
-    int64_t limit_ms = input->roster->now_ms - STEPS_PATIENCE_MS;
-    return since_ms >= limit_ms || times.watched_ms >= limit_ms;
+    return since_ms >= input->roster->now_ms - STEPS_PATIENCE_MS || may_lack_reports(input, times);
 }
 
 static bool is_wave_recent(const struct steps_input *input, struct wave_times times)
@@ -122,9 +132,12 @@ static bool has_nothing_to_lose(const struct steps_input *input, const struct ro
 }
 
 /* A host that the last wave was about to change keeps its place in it (W6). */
-static bool is_released_at_once(const struct steps_input *input, const struct roster_host *host)
+static bool is_released_at_once(const struct steps_input *input, struct wave_times times,
+                                const struct roster_host *host)
 {
     struct rollout_admitted wave = {.hosts = input->admitted.wave};
+    if (host && !host->presence.is_connected && may_lack_reports(input, times))
+        return false;
     return has_nothing_to_lose(input, host) ||
            (is_unreached(input, host) && rollout_admitted_find(&wave, host->number));
 }
@@ -190,7 +203,7 @@ void waves_go_back(const struct steps_input *input, struct wave_times times,
         return;
     for (size_t i = 0; i < count_of(listed); i++) {
         const struct roster_host *host = host_at(input, listed, i);
-        if (!is_released_at_once(input, host))
+        if (!is_released_at_once(input, times, host))
             buf_append(&kept, entry_at(listed, i));
         else if (is_unreached(input, host))
             rest.admitted.test = steps_next_test(input->revision);

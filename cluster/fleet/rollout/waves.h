@@ -18,6 +18,12 @@
  *       So its release requests a test, whose answer is its result. An earlier answer would not do:
  *       an admitted host gives it while it checks the target.
  *
+ * In both directions:
+ *
+ *   W7  After an election or the start of a member, the report of an absent host may be missing, or
+ *       be an older one from another member. For STEPS_PATIENCE_MS, such a host counts neither as
+ *       silent nor for W3.
+ *
  * steps.h applies W1 to admissions.
  *
  * Pure.

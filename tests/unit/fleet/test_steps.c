@@ -1314,6 +1314,49 @@ static void an_old_report_of_an_absent_host_ends_no_wave(void **state)
     assert_int_equal(go_back(fleet), 0xe);
 }
 
+/* Returns after the wave of h0 has begun, and a member has restarted. */
+static void restart_member_on_way_back(struct fleet *fleet)
+{
+    turn_back(fleet, 4);
+    assert_int_equal(go_back(fleet), 0xe);
+    fleet->members.sources[0].started_ms = fleet->now_ms;
+}
+
+static void a_lost_report_ends_no_wave(void **state)
+{
+    struct fleet *fleet = *state;
+    restart_member_on_way_back(fleet);
+    fleet->hosts[0].presence = (struct presence){.seen_ms = REPORT_NEVER};
+    assert_int_equal(go_back(fleet), 0xe);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(go_back(fleet), 0xc);
+}
+
+static void lost_reports_end_no_way_back(void **state)
+{
+    struct fleet *fleet = *state;
+    restart_member_on_way_back(fleet);
+    report_return(fleet, 0, HOOK_SUCCEEDED);
+    for (size_t i = 1; i <= 3; i++)
+        fleet->hosts[i].presence = (struct presence){.seen_ms = REPORT_NEVER};
+    assert_int_equal(go_back(fleet), 0xe);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(go_back(fleet), 0);
+}
+
+static void an_old_stop_or_failure_releases_no_host(void **state)
+{
+    struct fleet *fleet = *state;
+    restart_member_on_way_back(fleet);
+    fleet->entries[1].report.has_stopped = true;
+    report(fleet, 2, TARGET, HOOK_FAILED);
+    disconnect(fleet, 1);
+    disconnect(fleet, 2);
+    assert_int_equal(go_back(fleet), 0xe);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(go_back(fleet), 8);
+}
+
 static void a_host_loses_its_place_on_the_way_back(void **state)
 {
     struct fleet *fleet = *state;
@@ -1424,6 +1467,9 @@ int main(void)
         WITH_FLEET(a_way_back_waits_for_each_result),
         WITH_FLEET(hosts_with_nothing_to_lose_need_no_wave),
         WITH_FLEET(an_old_report_of_an_absent_host_ends_no_wave),
+        WITH_FLEET(a_lost_report_ends_no_wave),
+        WITH_FLEET(lost_reports_end_no_way_back),
+        WITH_FLEET(an_old_stop_or_failure_releases_no_host),
         WITH_FLEET(a_host_loses_its_place_on_the_way_back),
         WITH_FLEET(absent_hosts_go_back_last),
     };
