@@ -403,6 +403,13 @@ bool judge_is_held(const struct agent *agent)
     return newest_fact(agent->world)->held >> (agent - agent->world->agents) & 1;
 }
 
+bool judge_has_due_part(const struct agent *agent)
+{
+    const struct fact *fact = newest_fact(agent->world);
+    bool is_target_due = judge_is_admitted(agent) || fact->promoted;
+    return agent->part == judge_part(agent, is_target_due ? fact->target : fact->good);
+}
+
 bool judge_is_settled(struct world *world)
 {
     struct arena arena = {0};

@@ -73,7 +73,8 @@ void pace_step(struct world *world)
     bool may_be_lost = world->hurried_to < store_compact_revision(world->source.newest.store);
     world->allowed_ms[current_limit(world)] = now_ms(world);
     for (struct agent *agent = world->agents; agent < world->agents + AGENT_COUNT; agent++) {
-        if (!is_healthy(agent) || may_be_lost)
+        /* A later request or attempt may have given the host the files that it still has. */
+        if (!is_healthy(agent) || may_be_lost || judge_has_due_part(agent))
             agent->hurried_ms = 0;
         /* Hosts go back with the undo, which waits while the leader can write nothing. */
         if (agent->hurried_ms && world->is_full && world->record.state == ROLLOUT_UNDOING)

@@ -201,6 +201,8 @@ bool judge_is_settled(struct world *world);
 /* Returns true if agent is admitted to the running attempt, or still listed for one that has ended. */
 bool judge_is_admitted(const struct agent *agent);
 bool judge_is_held(const struct agent *agent);
+/* Returns true if agent has begun its command for the files that it should have now. */
+bool judge_has_due_part(const struct agent *agent);
 size_t judge_count_admitted(const struct world *world);
 /* Returns the digest of a view after an entry of the log, with DIGEST_CONTENT. */
 uint64_t judge_content(const struct world *world, size_t view, size_t entry);
