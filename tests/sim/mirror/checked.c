@@ -163,11 +163,12 @@ static void turn_shown(struct checked *checked)
     uint64_t content = digest_values(checked, shown);
     bool may_skip_check = checked->hook.outcome != HOOK_NONE || checked->was_on_trial ||
                           copy_label(checked->received->mirror->current)->source.is_pinned;
+    bool is_before_trial = content == checked->before_trial || content == checked->before_series;
     /* New content must be what the last check has accepted. Two ways back need no check: to the
      * last files on which the commands have succeeded, and to those from before a trial. */
     require(content == checked->content || content == checked->accepted ||
                 (may_skip_check && content == checked->applied) ||
-                ((checked->was_on_trial || is_returning) && content == checked->before_trial),
+                ((checked->was_on_trial || is_returning) && is_before_trial),
             "it shows what no check has accepted");
     require(is_returning || host_digest(&checked->shown, DIGEST_VERSIONS) ==
                                 host_digest(checked->received, DIGEST_VERSIONS),
@@ -180,6 +181,8 @@ static void turn_shown(struct checked *checked)
         return;
     if (checked->was_applied)
         checked->applied = checked->content;
+    if (!checked->was_on_trial)
+        checked->before_series = checked->content;
     checked->was_applied = false;
     checked->was_on_trial = trial_is_running(checked->received->mirror);
     checked->previous = checked->content;

@@ -21,6 +21,7 @@ struct checked {
     uint64_t applied;        /* the last one before content on which the commands have succeeded */
     uint64_t previous;       /* the one before content */
     uint64_t before_trial;   /* the last content that was not on trial, or that of the start */
+    uint64_t before_series;  /* the one before trials that have followed each other directly */
     struct hook_status hook; /* of those commands; the owner may set it */
     kv_rev content_revision;
     bool was_applied, was_on_trial; /* content */
