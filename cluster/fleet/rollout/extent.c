@@ -111,7 +111,9 @@ static void add_difference(struct extent *extent, struct bytes folder,
     if (kind > extent->kind)
         extent->kind = kind;
     add_prefixes(&extent->prefixes, &extent->last, difference);
-    if (extent->edited.size + extent->leased.size > files_size)
+    /* A file's link count also changes with a name in another folder. */
+    bool is_shown = difference->aspects & ~(unsigned)(HISTORY_MTIME | HISTORY_LINKS);
+    if (is_shown && extent->edited.size + extent->leased.size > files_size)
         add_prefixes(&extent->file_prefixes, &extent->last_file, difference);
 }
 

@@ -39,7 +39,7 @@ struct extent {
 
     /* private; sorted when complete */
     struct buf prefixes;       /* hashes of the folders that have a difference */
-    struct buf file_prefixes;  /* the same for the files of edited and leased */
+    struct buf file_prefixes;  /* the same for extent_changes_files */
     struct buf last_file;      /* the key of the last of those */
     struct buf edited, leased; /* files that differ in more than their times, except swap files */
 };
@@ -53,7 +53,7 @@ void extent_release(struct extent *extent);
 
 /* Returns true if anything below prefix differs. prefix is a host's, and overlaps the folder. */
 bool extent_touches(const struct extent *extent, struct bytes prefix);
-/* Returns true if more differs below prefix than times and swap files. */
+/* Returns true if more differs below prefix than times, link counts and swap files. */
 bool extent_changes_files(const struct extent *extent, struct bytes prefix);
 /* Returns true if more differs than times, swap files and keys with a lease. */
 bool extent_has_edits(const struct extent *extent);

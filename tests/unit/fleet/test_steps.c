@@ -1031,11 +1031,12 @@ static void a_step_waits_for_a_host_that_may_show_the_change(void **state)
     assert_int_equal(advance(fleet), 1 | 1U << 3);
 }
 
-static void new_times_show_nothing_of_a_change(void **state)
+static void times_and_link_counts_show_nothing_of_a_change(void **state)
 {
     struct fleet *fleet = *state;
     struct history_difference files[] = {
         {.key = BYTES_LITERAL("/a/db/conf"), .aspects = HISTORY_MTIME},
+        {.key = BYTES_LITERAL("/a/db/linked"), .aspects = HISTORY_LINKS},
         {.key = BYTES_LITERAL("/a/web/conf"), .aspects = HISTORY_CONTENT | HISTORY_MTIME}};
     extent_release(&fleet->extent);
     extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
@@ -1452,7 +1453,7 @@ int main(void)
         WITH_FLEET(a_step_needs_a_host_that_shows_the_change),
         WITH_FLEET(a_lost_host_that_shows_the_change_bakes_after_the_trial),
         WITH_FLEET(a_step_waits_for_a_host_that_may_show_the_change),
-        WITH_FLEET(new_times_show_nothing_of_a_change),
+        WITH_FLEET(times_and_link_counts_show_nothing_of_a_change),
         WITH_FLEET(an_unknown_change_is_not_shown_outside_its_folder),
         WITH_FLEET(a_step_admits_its_hosts_in_waves),
         WITH_FLEET(a_silent_host_fails_a_last_step_that_has_further_waves),
