@@ -14,6 +14,7 @@ struct fact {
     size_t good;                /* one with the state that every host may have */
     size_t target;              /* 0: no rollout runs */
     unsigned admitted;          /* a bit for each agent */
+    unsigned ever_admitted;     /* also those that were revoked during this attempt */
     unsigned held;              /* those that are still listed for an attempt that has ended */
     size_t requested;           /* the last entry in which the operator asked for a promotion */
     size_t promoted;            /* the entry that has carried it out, while it lasts; or 0 */
@@ -112,9 +113,9 @@ static enum evidence evidence_of(const struct agent *agent, const struct fact *f
                : EVIDENCE_NONE;
 }
 
-/* Returns when the first admitted host with at least this evidence succeeded with the target of
- * fact, or INT64_MAX. */
-static int64_t first_success_ms(const struct world *world, const struct fact *fact,
+/* Returns when the first of hosts with at least this evidence succeeded with the target of fact, or
+ * INT64_MAX. */
+static int64_t first_success_ms(const struct world *world, const struct fact *fact, unsigned hosts,
                                 enum evidence evidence)
 {
     int64_t first_ms = INT64_MAX;
@@ -129,13 +130,25 @@ static int64_t first_success_ms(const struct world *world, const struct fact *fa
         while (made && world->source.log[made - 1].contents[part_of(agent)] ==
                            world->source.log[made].contents[part_of(agent)])
             made--;
-        for (size_t k = 0; fact->admitted >> i & 1 && k < agent->successes.size / sizeof *successes;
-             k++)
+        for (size_t k = 0; hosts >> i & 1 && k < agent->successes.size / sizeof *successes; k++)
             if (successes[k].revision >= world->source.log[made].revision &&
                 successes[k].time_ms < first_ms)
                 first_ms = successes[k].time_ms;
     }
     return first_ms;
+}
+
+static bool has_success(const struct world *world, const struct fact *fact, enum evidence evidence)
+{
+    return first_success_ms(world, fact, fact->admitted, evidence) != INT64_MAX;
+}
+
+/* A host that is admitted during a bake gets only the rest of it, even if the host that began the
+ * bake is revoked. */
+static bool has_baked(const struct world *world, const struct fact *fact, enum evidence evidence)
+{
+    return first_success_ms(world, fact, fact->ever_admitted, evidence) <=
+           now_ms(world) - world->record.policy.bake_ms;
 }
 
 /* Where a mount shows only a subfolder, the best evidence that a connected host can give is
@@ -161,21 +174,20 @@ static void check_evidence(const struct world *world, const struct fact *before)
     }
     if (!has_subfolder)
         return;
-    int64_t success_ms = first_success_ms(world, before, best);
     world->totals[TOTAL_SHOWN_STEPS] += has_blind && best == EVIDENCE_SHOWN;
-    judge_require(world, success_ms != INT64_MAX,
+    judge_require(world, has_success(world, before, best),
                   "a step has ended without a host that shows the change");
-    judge_require(world, now_ms(world) - success_ms >= world->record.policy.bake_ms,
+    judge_require(world, has_baked(world, before, best),
                   "a step has ended before a host that shows the change has baked");
 }
 
 static void check_step_end(const struct world *world, const struct fact *before)
 {
-    int64_t success_ms = first_success_ms(world, before, EVIDENCE_NONE);
     if (content_of(world, before->target) == content_of(world, before->good))
         return;
-    judge_require(world, success_ms != INT64_MAX, "a step has ended without a success");
-    judge_require(world, now_ms(world) - success_ms >= world->record.policy.bake_ms,
+    judge_require(world, has_success(world, before, EVIDENCE_NONE),
+                  "a step has ended without a success");
+    judge_require(world, has_baked(world, before, EVIDENCE_NONE),
                   "a step has ended before its bake time");
     check_evidence(world, before);
 }
@@ -293,6 +305,8 @@ static void read_admitted(struct world *world, struct fact *fact)
     bool is_running =
         world->record.state == ROLLOUT_RUNNING && admitted.target == world->record.target;
     fact->admitted = is_running ? bits : 0;
+    fact->ever_admitted =
+        fact->admitted | (fact->target == fact[-1].target ? fact[-1].ever_admitted : 0);
     fact->held = is_running ? 0 : bits;
 }
 
