@@ -10,7 +10,7 @@
 /* What is true after one entry of the log. Entries are named by their indexes. */
 struct fact {
     size_t since[PREFIX_COUNT]; /* the entry that has made this state of the prefix */
-    size_t edited;              /* the last entry in which a user changed the folder */
+    size_t edited;              /* the last entry in which a user changed the folder's files */
     size_t good;                /* one with the state that every host may have */
     size_t target;              /* 0: no rollout runs */
     unsigned admitted;          /* a bit for each agent */
@@ -367,7 +367,7 @@ static void on_appended(struct source *source)
         fact->sibling =
             tree_digest(&source->newest.kv, run_direct, view_name(VIEW_SIBLING), DIGEST_CONTENT);
     read_record(world);
-    if (!world->is_proposing && fact->since[world->folder] == entry)
+    if (!world->is_proposing && content_of(world, entry) != content_of(world, entry - 1))
         fact->edited = entry;
     if (old.state == ROLLOUT_ENDED)
         fact->good = entry;
