@@ -9,6 +9,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "cluster/platform/noted_mount.h"
 #include "proto/base/note.h"
 #include "proto/base/proc.h"
 
@@ -22,10 +23,14 @@ long folder_lock_holder(int fd)
     return pread(fd, text, sizeof text - 1, 0) > 0 ? strtol(text, NULL, 10) : 0;
 }
 
-/* Returns true if process was killed, or if its first thread has exited. */
-static bool is_ending(long process)
+/* Returns true if process has noted the end of its mount, if it was killed, or if its first thread
+ * has exited. */
+static bool is_ending(const char *folder, long process)
 {
+    struct noted_mount note;
     struct proc_status status;
+    if (noted_mount_read(folder, &note) && note.process == process && !note.device)
+        return true;
     return proc_read_status((pid_t)process, &status) == PROC_YES &&
            (status.is_zombie || status.shared_pending & proc_signal_bit(SIGKILL));
 }
@@ -47,13 +52,13 @@ enum err_code folder_lock_take(int fd, const char *path, const char *folder, str
     for (int waited_ms = 0; flock(fd, LOCK_EX | LOCK_NB) != 0; waited_ms += POLL_MS) {
         long holder = folder_lock_holder(fd);
         /* While the holder is ending, the limit keeps moving, up to FOLDER_LOCK_WAIT_MS. */
-        if (is_ending(holder))
+        if (is_ending(folder, holder))
             limit_ms = waited_ms + GRACE_MS;
         if (waited_ms >= limit_ms)
             return refuse(folder, holder, err);
         if (waited_ms >= FOLDER_LOCK_WAIT_MS)
             return err_set(err, ERR_BUSY,
-                           "\"%s\" is in use by process %ld, which was killed and has not ended "
+                           "\"%s\" is in use by process %ld, which is stopping and has not ended "
                            "after %d s: check its disk",
                            folder, holder, FOLDER_LOCK_WAIT_MS / 1000);
         (void)poll(NULL, 0, POLL_MS);

@@ -1,7 +1,9 @@
 /* The lock of a data folder: flock(2) on a file that has the process id of its holder.
  *
  * A killed process keeps its locks until its last thread has returned from the kernel, which takes
- * as long as a flush. A start that follows "kill -9" at once waits for that. Blocking; any thread.
+ * as long as a flush. A start that follows "kill -9" at once waits for that. It also waits for a
+ * daemon that has ended its own mount, which "concordfs umount" can no longer ask for its folder.
+ * Blocking; any thread.
  */
 #ifndef CLUSTER_PLATFORM_FOLDER_LOCK_H
 #define CLUSTER_PLATFORM_FOLDER_LOCK_H

@@ -367,7 +367,10 @@ static void disconnect(struct mount *mount)
             kernel_unmount(mount->kernel);
         if (mountpoint_clear(mount->mountpoint, &err) != ERR_OK)
             mount_say(mount, LOG_LEVEL_WARNING, err.text);
+        mount_note_end(mount->daemon->data->route, mount->mountpoint);
     } else {
+        /* First, because whoever finds the mount dead may at once need the data folder. */
+        mount_note_end(mount->daemon->data->route, mount->mountpoint);
         if (mount->kernel)
             kernel_abort(mount->kernel);
         char *line = mount_note_dead(mount->mountpoint);
@@ -375,7 +378,6 @@ static void disconnect(struct mount *mount)
         free(line);
     }
     mount_remount_forget(mount);
-    mount_note_end(mount->daemon->data->route, mount->mountpoint);
 }
 
 static void set_stop_by(struct mount *mount)

@@ -35,6 +35,11 @@ ends 0 "$program" member remove --data "$(data_of a)" c
 ends_by_itself c 4
 grep -q "concordfs umount $(at c)" "$work/c/log" || wrong "the log does not say how to remove the mount"
 fails_with '"log" in its data folder' "$program" status "$(at c)"
+# A daemon keeps its folder for a moment after the end of its mount. Commands wait for that.
+exec 7<"$(data_of c)/lock"
+flock 7
+sleep 1 &
+exec 7<&-
 ends 4 "$program" mount --data "$(data_of c)" "$(at c)"
 gives_errors c
 silent "the list of conflicts" "$program" conflicts --data "$(data_of c)"
