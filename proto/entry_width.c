@@ -1,8 +1,10 @@
-/* Implements entry_request_is_wide of kv_pb.h. An entry is wide if applying it may touch far more
- * rows than its size suggests, as when it deletes an interval or ends a lease. The member uses this
- * to decide on which thread to apply it. */
+/* Implements entry_request_is_wide and entry_request_erases of kv_pb.h, by which the member decides
+ * where and when to apply an entry. An entry is wide if applying it may touch far more rows than its
+ * size suggests, as when it deletes an interval or ends a lease. */
+#include "proto/base/wire.h"
 #include "proto/kv_pb.h"
 
+#define FIELD_HISTORY_CHANGE 25 /* of EntryRequest in schema/kv.proto */
 #define NARROW_LIMIT 64 /* keys of an interval that are read in no time */
 
 static bool ops_are_wide(const struct kv_op *ops, size_t count)
@@ -59,4 +61,13 @@ bool entry_request_is_wide(struct bytes payload)
                    request_is_wide(&request);
     arena_release(&arena);
     return is_wide;
+}
+
+bool entry_request_erases(struct bytes payload)
+{
+    struct history_change change;
+    if (payload.size < ENTRY_STAMP_SIZE)
+        return false;
+    struct bytes found = wire_find_bytes(bytes_skip(payload, ENTRY_STAMP_SIZE), FIELD_HISTORY_CHANGE);
+    return found.size && history_change_decode(found, &change) && change.action == HISTORY_ERASE;
 }

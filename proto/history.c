@@ -1,6 +1,7 @@
 #include "proto/history.h"
 
 #include "proto/base/limits.h"
+#include "proto/erasure.h"
 #include "proto/level.h"
 #include "proto/revision_set.h"
 
@@ -124,7 +125,7 @@ enum err_code history_query_validate(const struct history_query *query, struct e
     bool is_effect = query->kind == HISTORY_EFFECT || query->kind == HISTORY_EFFECTS;
     bool is_known = (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
                     query->kind == HISTORY_LIST || is_effect || query->kind == HISTORY_UNDO_PLAN ||
-                    query->kind == HISTORY_PIN_PLAN ||
+                    query->kind == HISTORY_PIN_PLAN || query->kind == HISTORY_ERASE_PLAN ||
                     (query->kind == HISTORY_FEED && query->feed) ||
                     (query->kind == HISTORY_EVENTS && query->is_internal);
     if (!is_known)
@@ -154,11 +155,12 @@ enum err_code history_change_validate(const struct history_change *change, struc
     bool is_restore = change->action == HISTORY_RESTORE;
     bool is_publish = change->action == HISTORY_PUBLISH;
     bool is_undo = change->action == HISTORY_UNDO;
+    bool is_erasure = change->action == HISTORY_ERASE;
     bool is_pin_change = change->action == HISTORY_PIN || change->action == HISTORY_UNPIN;
     bool needs_since = is_publish || change->action == HISTORY_UNGUARD || change->ends_guard;
-    if (change->action < HISTORY_RESTORE || change->action > HISTORY_UNDO)
+    if (change->action < HISTORY_RESTORE || change->action > HISTORY_ERASE)
         return err_set(err, ERR_INVALID, "unknown action %u", (unsigned)change->action);
-    if (change->revision < (is_restore ? 1 : 0) || change->unchanged_since < (needs_since ? 1 : 0))
+    if (change->revision < (is_restore || is_erasure ? 1 : 0) || change->unchanged_since < (needs_since ? 1 : 0))
         return err_set(err, ERR_INVALID, "the request has no valid revision");
     if (change->message.size > HISTORY_MESSAGE_SIZE_MAX ||
         change->edits.size > HISTORY_EDITS_SIZE_MAX || change->guard.size > HISTORY_GUARD_SIZE_MAX)
@@ -175,6 +177,8 @@ enum err_code history_change_validate(const struct history_change *change, struc
                        is_pin_change ? "pinned" : "published");
     if (is_pin_change && !is_file_name(change->name))
         return err_set(err, ERR_INVALID, "the name of a pin must be a valid file name");
+    if (is_erasure && !erasure_list_fits_entry(change->edits))
+        return err_set(err, ERR_INVALID, "the list of versions is malformed or too long");
     enum err_code code = is_undo ? undo_validate(change->undone, change->edits, err) : ERR_OK;
     return code ? code : scope_validate(&change->scope, err);
 }
@@ -183,6 +187,8 @@ unsigned history_change_level(const struct history_change *change)
 {
     bool is_of_guard = change->action == HISTORY_UNGUARD || change->ends_guard ||
                        change->guard.size || change->continues_guard;
+    if (change->action == HISTORY_ERASE)
+        return LEVEL_ERASURES;
     if (change->action == HISTORY_UNDO || change->skips_leases)
         return LEVEL_UNDO;
     return is_of_guard || change->has_new_times ? LEVEL_ROLLOUTS : LEVEL_MOUNTS;

@@ -46,7 +46,7 @@ struct history_scope {
 /* ---- changes ---- */
 
 /* Each change is one log entry, and makes at most one revision. Errors:
- *   COMPACTED, FUTURE  the revision
+ *   COMPACTED, FUTURE  the revision; COMPACTED also if content that it needs was erased
  *   NOT_FOUND          the pin does not exist; the source has nothing at the key
  *   EXISTS             PIN: the folder has a pin of this name. RESTORE, PUBLISH: a folder above the
  *                      key is now a file
@@ -96,6 +96,9 @@ enum history_action {
      *   - rename_keys limits the files that it writes, and those that it deletes; likewise folders.
      */
     HISTORY_UNDO,
+    /* From LEVEL_ERASURES on: erases the content of the versions that edits lists (erasure.h), if
+     * revision has superseded them. The scope does not count. */
+    HISTORY_ERASE,
 };
 
 static inline bool history_action_is_reversal(unsigned action)
@@ -120,6 +123,9 @@ struct history_change {
      * in the source, stays as it is and does not count for unchanged_since. A restore keeps the
      * folders above it. A pin records which of its keys had a lease. */
     bool skips_leases;
+    /* RESTORE, only in plans, and never encoded: a file whose content is erased in the source stays
+     * as it is, instead of failing the change. */
+    bool skips_erased;
     /* RESTORE, from LEVEL_ROLLOUTS on: each file that is written gets the time of the new revision
      * as its modification time, and a file that differs only in that time is not written. This
      * marks a rollback, which the quota never refuses. */
@@ -184,6 +190,11 @@ enum history_query_kind {
      * work is bounded: unless result.next is 0, the run that begins with it and all further ones
      * are left out. That may be the first run. Members up to release 1.2 fail with INVALID. */
     HISTORY_EFFECTS,
+    /* Chooses the old versions at and below the paths of edits, or without edits those of the
+     * scope (mvcc/history/erasure_plan.h). The result has erasure, and the pins that keep other
+     * content of these files than the current one. With more, further versions follow once these
+     * are erased. NOT_FOUND: a path has no history. */
+    HISTORY_ERASE_PLAN,
 };
 
 /* What a revision can do to the keys of a scope, besides modifying them. */
@@ -201,8 +212,8 @@ struct history_query {
     struct bytes after; /* DIFF with has_after: the key of the previous result's last difference */
     bool has_after;
     bool may_be_empty;          /* PLAN */
-    bool want_obstacles;        /* PLAN: the keys with a lease follow the differences */
-    struct bytes undone, edits; /* UNDO_PLAN */
+    bool want_obstacles;        /* PLAN: keys with a lease and erased files follow the differences */
+    struct bytes undone, edits; /* UNDO_PLAN; edits also PLAN and ERASE_PLAN */
     bool want_notes;            /* LOG. EFFECTS: the result has priors */
     unsigned tested_traits;     /* LOG: enum history_trait, for history_point.absent_traits */
     struct bytes name;          /* PINS */
@@ -251,6 +262,8 @@ struct history_state {
     struct meta meta;
     uint64_t size;
     bool has_lease;
+    bool is_erased;   /* its content. That differs from any content that is stored elsewhere */
+    kv_rev erased_at; /* the revision whose note tells who did it; 0: the leader, for the quota */
 };
 
 enum history_aspect {
@@ -274,11 +287,13 @@ enum history_obstacle {
     HISTORY_IN_THE_WAY,  /* it is in a folder that would be deleted, or has a name that is needed */
     HISTORY_FOLDER_GONE, /* something would be created in this folder */
     HISTORY_LINK_CHANGED, /* it would rejoin a file that has changed under another name */
+    /* No overlap: */
+    HISTORY_IS_ERASED, /* the content that would return */
 };
 
 static inline bool history_is_overlap(enum history_obstacle obstacle)
 {
-    return obstacle > HISTORY_HAS_LEASE;
+    return obstacle > HISTORY_HAS_LEASE && obstacle < HISTORY_IS_ERASED;
 }
 
 /* A key that is both a file and a folder has two differences, in the same result. A folder that
@@ -329,8 +344,9 @@ struct history_result {
     struct history_event *events;
     struct history_prior *priors; /* EFFECTS: in the order of the runs */
     size_t prior_count;
+    struct bytes erasure; /* ERASE_PLAN: for erasure_plan_decode */
     kv_rev next; /* LOG: the revision of the next query; 0: no older change exists */
-    bool more;   /* DIFF, LIST, EFFECT */
+    bool more;   /* DIFF, LIST, EFFECT, ERASE_PLAN */
 };
 
 /* Returns the scope of a folder whose names begin with directory, which is empty or ends in '/'.

@@ -39,7 +39,7 @@ bool history_change_decode(struct bytes from, struct history_change *ret)
     *ret = (struct history_change){0};
     while (wire_next(&cursor, &field)) {
         if (field.number == ACTION)
-            ret->action = wire_below(&cursor, &field, HISTORY_UNDO);
+            ret->action = wire_below(&cursor, &field, HISTORY_ERASE);
         else if (field.number == SCOPE_KIND)
             ret->scope.kind = wire_below(&cursor, &field, HISTORY_EVERYTHING);
         else if (field.number == KEY)
@@ -190,6 +190,8 @@ static History__State *state_build(const struct history_state *state, struct are
     message->meta = message_field(arena_copy(arena, buf_bytes(&meta)));
     message->size = state->size;
     message->has_lease = state->has_lease;
+    message->is_erased = state->is_erased;
+    message->erased_at = state->erased_at;
     buf_release(&meta);
     return message;
 }
@@ -234,6 +236,7 @@ void history_result_encode(const struct history_result *result, struct buf *ret)
     message.floor_time = result->floor_time;
     message.next = result->next;
     message.more = result->more;
+    message.erasure = message_field(result->erasure);
     message.points = ARENA_NEW_ARRAY(&arena, History__Point *, result->count);
     message.differences = ARENA_NEW_ARRAY(&arena, History__Difference *, result->count);
     message.pins = ARENA_NEW_ARRAY(&arena, History__Pin *, result->count);
@@ -278,6 +281,8 @@ static bool state_decode(const History__State *message, struct arena *arena,
     ret->exists = true;
     ret->size = message->size;
     ret->has_lease = message->has_lease;
+    ret->is_erased = message->is_erased;
+    ret->erased_at = message->erased_at;
     return meta_decode(message_bytes(message->meta), arena, &ret->meta) == ERR_OK;
 }
 
@@ -318,6 +323,7 @@ bool history_result_decode(struct bytes from, struct arena *arena, struct histor
                                    .floor_time = message->floor_time,
                                    .count = count,
                                    .next = message->next,
+                                   .erasure = message_bytes(message->erasure),
                                    .more = message->more};
     if (message->n_points)
         ret->points = ARENA_NEW_ARRAY(arena, struct history_point, count);

@@ -74,6 +74,8 @@ enum err_code entry_request_decode(struct bytes payload, struct arena *arena,
 /* Whether applying it may touch far more rows than its size says: it renames what lies below a key,
  * deletes or reads an interval, or ends a lease. For whoever decides where to apply it. False for what does not decode. */
 bool entry_request_is_wide(struct bytes payload);
+/* Returns true for HISTORY_ERASE, which must begin its batch (mvcc/store/store.h). It decodes nothing else. */
+bool entry_request_erases(struct bytes payload);
 kv_time entry_stamp(struct bytes payload);                      /* 0 when shorter than a stamp */
 void entry_stamp_set(struct blob *payload, kv_time stamp);      /* before it is shared */
 /* Likewise the time, where the request has one. time is not 0. */

@@ -485,6 +485,7 @@ static void file_of_value(const struct layout *layout, struct bytes directory,
     set_times(meta, times_count, name->mod_time, ctime, attr);
     show_arrival(name->arrival_time, attr);
     attr->st_ino = file_id(layout, directory, name->name, name->create_revision, meta);
+    ret->is_erased = name->is_erased;
     if (name->hole_size)
         attr->st_blocks = layout_blocks(name->size - name->hole_size);
 }

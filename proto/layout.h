@@ -105,6 +105,7 @@ struct fs_file {
     struct stat attr;
     bool has_key;                               /* there is a value; else a directory or a node */
     bool is_implicit;                           /* a directory without a record */
+    bool is_erased;                             /* as in kv_name */
     bool has_own_value;                         /* a directory whose name is a key, too */
     kv_rev create_revision, mod_revision;       /* of the value, or of a node's record */
     kv_rev origin;                              /* that wrote the value: the same under any name of the file */

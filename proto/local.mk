@@ -55,6 +55,7 @@ libproto_a_SOURCES = \
 	proto/host_report.h proto/host_report_pb.c \
 	proto/host_warning.c proto/host_warning.h \
 	proto/history.c proto/history.h proto/history_pb.c proto/temp_name.c proto/temp_name.h \
+	proto/erasure.c proto/erasure.h \
 	proto/history_edit.c proto/history_edit.h proto/revision_set.c proto/revision_set.h \
 	proto/json_text.h proto/json_text_jansson.c \
 	proto/kv.c proto/kv.h \

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "proto/base/wire.h"
+#include "proto/hook_output.h"
 
 #define FIELD_FOLDER 1
 #define PIN_NAME "rollout-"
@@ -240,4 +241,15 @@ struct rollout_result rollout_result_so_far(const struct rollout_record *record)
                                     .outer_size = progress->outer_size};
     memcpy(result.cause, record->cause, sizeof result.cause);
     return result;
+}
+
+bool rollout_record_cut_output(struct rollout_record *record)
+{
+    bool is_cut = hook_output_cut(record->cause);
+    is_cut |= hook_output_cut(record->progress.failed_hosts);
+    is_cut |= hook_output_cut(record->progress.late_hosts);
+    is_cut |= hook_output_cut(record->progress.excused_hosts);
+    for (size_t i = 0; i < record->result_count; i++)
+        is_cut |= hook_output_cut(record->results[i].cause);
+    return is_cut;
 }

@@ -391,6 +391,8 @@ const char *rollout_phase_name(enum rollout_phase phase);
 
 void rollout_record_encode(const struct rollout_record *record, struct buf *ret);
 bool rollout_record_decode(struct bytes from, struct rollout_record *ret) MUST_USE;
+/* Removes what the commands of hosts have printed (hook_output.h). Returns true if record had any. */
+bool rollout_record_cut_output(struct rollout_record *record);
 /* Returns the result of the change at revision, or NULL if it has none yet, or no longer. */
 const struct rollout_result *rollout_result_of(const struct rollout_record *record,
                                                kv_rev revision);

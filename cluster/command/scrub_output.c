@@ -28,24 +28,13 @@ static bool has_output(const struct findings *found)
 
 /* ---- reading ---- */
 
-static bool cut_record(struct rollout_record *record)
-{
-    bool is_cut = hook_output_cut(record->cause);
-    is_cut |= hook_output_cut(record->progress.failed_hosts);
-    is_cut |= hook_output_cut(record->progress.late_hosts);
-    is_cut |= hook_output_cut(record->progress.excused_hosts);
-    for (size_t i = 0; i < record->result_count; i++)
-        is_cut |= hook_output_cut(record->results[i].cause);
-    return is_cut;
-}
-
 static enum err_code visit_record(void *context, const struct kv_item *item)
 {
     struct findings *found = context;
     struct rollout_record record;
     struct buf value = {0};
     if (!bytes_starts_with(item->key, BYTES_LITERAL(ROLLOUT_RECORD_PREFIX)) ||
-        !rollout_record_decode(item->value, &record) || !cut_record(&record))
+        !rollout_record_decode(item->value, &record) || !rollout_record_cut_output(&record))
         return ERR_OK;
     rollout_record_encode(&record, &value);
     struct kv_item clean = {.key = arena_copy(&found->arena, item->key),

@@ -87,7 +87,22 @@ enum err_code applier_queue(struct applier *applier, const struct raft_message *
     return ERR_OK;
 }
 
-/* Moves what makes a batch from the queue into the items: up to a configuration entry. */
+static bool is_erasure(const struct entry *entry) { return entry_request_erases(blob_bytes(entry->payload)); }
+
+/* Returns true if the erasure that is next may be applied. The newest revision includes the compactions that it will walk. */
+static bool observer_consents(struct applier *applier)
+{
+    struct kv_observer *observer = applier->observer;
+    int64_t now = clock_monotonic_ns(applier->clock);
+    if (!applier->awaits_consent)
+        applier->consent_began_ns = now;
+    bool consents = !observer || !observer->may_compact || observer->may_compact(observer, store_revision(applier->store)) ||
+                    now - applier->consent_began_ns >= APPLY_CONSENT_NS_MAX;
+    applier->awaits_consent = !consents;
+    return consents;
+}
+
+/* Moves what makes a batch from the queue into the items: up to a configuration entry, or an erasure that is not the first. */
 static size_t batch_take(struct applier *applier)
 {
     size_t bytes = 0;
@@ -95,7 +110,8 @@ static size_t batch_take(struct applier *applier)
     if (!applier->items)
         applier->items = mem_xalloc(APPLY_BATCH_ENTRIES * sizeof *applier->items);
     while (applier->count && applier->batch < APPLY_BATCH_ENTRIES && bytes < APPLY_BATCH_BYTES &&
-           !is_configuration(&applier->queue[applier->start])) {
+           !is_configuration(&applier->queue[applier->start]) &&
+           (!applier->batch || !is_erasure(&applier->queue[applier->start]))) {
         struct apply_item *item = &applier->items[applier->batch++];
         item->entry = applier->queue[applier->start++];
         item->want = proposer_wants(applier->proposer, &item->entry);
@@ -185,6 +201,8 @@ static void tell_observer(struct applier *applier)
     if (!applier->observer)
         return;
     const struct apply_item *items = applier->items;
+    if (applier->erases && applier->observer->erased)
+        applier->observer->erased(applier->observer);
     for (size_t i = 0; i < count; i++) {
         const struct store_change *change = &changes[i];
         bool own = change->entry < applier->batch && items[change->entry].own;
@@ -453,6 +471,7 @@ void applier_skip(struct applier *applier, struct store *store, raft_index index
     applier->store = store;
     applier->is_guarded = store_hides_client_keys(store);      /* observers begin anew */
     applier->skip = index;
+    applier->awaits_consent = false;
     batch_requeue(applier);
     batch_drop(applier);
     pass_over(applier);
@@ -488,6 +507,10 @@ bool applier_turn(struct applier *applier, size_t waiting)
         apply_configuration(applier);
         return true;
     }
+    if (!again)
+        applier->erases = is_erasure(&applier->queue[applier->start]);
+    if (!again && applier->erases && !observer_consents(applier))
+        return false;
     size_t bytes = again ? APPLY_BATCH_BYTES : batch_take(applier);
     applier->job = (struct worker_job){.run = run, .done = done};
     int64_t now = clock_monotonic_ns(applier->clock);

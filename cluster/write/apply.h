@@ -5,6 +5,9 @@
  * ends a batch: the core must hear of it, on the loop, before the store takes it and before anything
  * after it is applied.
  *
+ * An erasure (mvcc/store/erase.h) begins a batch. It waits until the observer has copied what its open files need, for
+ * APPLY_CONSENT_NS_MAX at most: the observer reads to do so, and after a start, reads wait for applying.
+ *
  * A configuration entry that the membership or the core refuses changes nothing on every member alike;
  * its index counts as applied all the same (etcd I10).
  *
@@ -32,6 +35,8 @@
 
 #define APPLY_BATCH_ENTRIES 1024
 #define APPLY_BATCH_BYTES (4 * MIB)     /* well under the write buffer */
+#define APPLY_CONSENT_REPEAT_NS (10 * NS_PER_MS)
+#define APPLY_CONSENT_NS_MAX (30 * NS_PER_S)
 
 struct apply_item {                     /* of the batch in flight */
     struct entry entry;                 /* holds the queue's reference */
@@ -79,6 +84,9 @@ struct applier {
     struct worker_job job;              /* the batch in flight */
     struct apply_item *items;           /* APPLY_BATCH_ENTRIES of them, batch in use */
     size_t batch;
+    bool erases;                        /* its first entry is an erasure */
+    bool awaits_consent;                /* an erasure is next, and waits for the observer: take turns */
+    int64_t consent_began_ns;
     struct configuring *configuring;    /* the core knows of it, the store does not yet; NULL: none */
     bool no_space;                      /* the store was refused room: see applier_resume */
     bool is_damaged;                    /* a write has met damage of the store; likewise */

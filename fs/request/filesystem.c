@@ -103,6 +103,13 @@ static bool may_compact(struct kv_observer *observer, kv_rev revision)
     return rescue_may_compact(observer, revision);
 }
 
+static void on_erased(struct kv_observer *observer)
+{
+    struct fs *fs = container_of(observer, struct fs, observer);
+    fs->handles->rescued_revision = 0;
+    cache_on_change(fs);
+}
+
 enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
 {
     fs->kernel = kernel;
@@ -111,6 +118,7 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
     if (code == ERR_OK)
         invalidate_start(fs);
     fs->observer.may_compact = may_compact;
+    fs->observer.erased = on_erased;
     fs->observer.metrics = get_metrics;
     return code;
 }

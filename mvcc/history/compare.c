@@ -79,6 +79,8 @@ static struct tree_side file_describe(const struct history_source *source, struc
     meta->for_create = meta->mtime_for = 0;
     side.state.size = side.has_value ? head->size : 0;
     side.state.has_lease = side.has_value && head->lease;
+    side.state.is_erased = side.has_value && head->is_erased;
+    side.state.erased_at = side.has_value ? head->erased_at : 0;
     return side;
 }
 
@@ -119,7 +121,7 @@ static enum err_code read_compared(const struct history_source *source, const st
 }
 
 /* Values in the same row are equal without being read. Above FILE_SIZE_WHOLE, only lists of chunks
- * are compared, so equal content in other chunks counts as different. */
+ * are compared, so equal content in other chunks counts as different. So does erased content. */
 static enum err_code values_equal(const struct history_source *source,
                                   const struct stored stored[SIDE_COUNT], bool *ret)
 {
@@ -132,8 +134,9 @@ static enum err_code values_equal(const struct history_source *source,
         return ERR_OK;
     for (int side = BEFORE; side < SIDE_COUNT; side++) {
         enum err_code code = read_compared(source, &stored[side], &values[side]);
+        *ret = false;
         if (code)
-            return code;
+            return code == ERR_COMPACTED ? ERR_OK : code;
     }
     *ret = bytes_equal(values[BEFORE], values[AFTER]);
     return ERR_OK;

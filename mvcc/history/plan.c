@@ -1,7 +1,7 @@
 /* A restore is planned in these stages:
  *
  *   1. Compare the current tree with the source, and make a step of each difference (gather_all).
- *   2. Keep the folders above keys that are skipped because they have a lease.
+ *   2. Keep the folders above keys that are skipped: they have a lease, or are erased.
  *   3. Decide for each file whether it is changed in place or created again. The names of a file
  *      with hard links are decided together, as a *group* (decide_groups).
  *   4. Drop the steps that change nothing, sort the others, and check the limits (finish).
@@ -153,8 +153,34 @@ static enum err_code read_pinned_lease(const struct history_source *source, kv_r
     return code;
 }
 
+/* ---- erased content ---- */
+
+static enum err_code is_erased(const struct history_source *source, const struct tree_side *side,
+                               bool *ret)
+{
+    *ret = false;
+    return side->has_value && side->value.mod.main <= source->erased_floor
+               ? large_is_erased(source->view, &side->value, ret, source->err)
+               : ERR_OK;
+}
+
+/* Returns COMPACTED if step would write a value that is erased. */
+static enum err_code check_content(const struct history_source *source,
+                                   const struct plan_step *step)
+{
+    const struct tree_pair *pair = &step->pair;
+    bool keeps_value = step->is_in_place && !(pair->aspects & HISTORY_CONTENT), is_lost = false;
+    enum err_code code = step->has_data || keeps_value ? ERR_OK : is_erased(source, &pair->after, &is_lost);
+    if (code || !is_lost)
+        return code;
+    return err_set(source->err, ERR_COMPACTED, "the old content of \"%.*s\" was erased",
+                   (int)pair->key.size, (const char *)pair->key.data);
+}
+
+/* ---- skipped keys ---- */
+
 /* Drops the steps that would delete a folder above a skipped key. */
-static void keep_folders_of_leases(const struct history_source *source, struct plan *plan)
+static void keep_folders_of_skipped(const struct history_source *source, struct plan *plan)
 {
     struct plan_paths kept = {
         .items = ARENA_NEW_ARRAY(source->arena, struct history_edit, plan->obstacle_count)};
@@ -219,9 +245,16 @@ static bool gather(struct tree_visitor *visitor, const struct tree_pair *visited
     if (change->skips_leases &&
         (gatherer->code = read_pinned_lease(gatherer->source, change->revision, &pair)))
         return false;
-    if (!change->skips_leases || change->action == HISTORY_PIN || !tree_pair_has_lease(&pair))
+    bool is_leased =
+        change->skips_leases && change->action != HISTORY_PIN && tree_pair_has_lease(&pair);
+    bool is_lost = false;
+    if (change->skips_erased && pair.aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT) &&
+        (gatherer->code = is_erased(gatherer->source, &pair.after, &is_lost)))
+        return false;
+    if (!is_leased && !is_lost)
         return add_step(gatherer, &pair);
-    plan_add_obstacle(gatherer->source, gatherer->plan, &pair, HISTORY_HAS_LEASE);
+    plan_add_obstacle(gatherer->source, gatherer->plan, &pair,
+                      is_leased ? HISTORY_HAS_LEASE : HISTORY_IS_ERASED);
     return true;
 }
 
@@ -440,7 +473,7 @@ static enum err_code add_piece_bytes(const struct history_source *source,
         code = large_list(source->view, &after->value, &arena, &list, source->err);
     *sum += (list.size / PIECE_EXTENT_SIZE_MIN + 1) * PIECE_KEY_SIZE;
     arena_release(&arena);
-    return code;
+    return code == ERR_COMPACTED ? ERR_OK : code; /* check_content has found that it is not needed */
 }
 
 enum err_code plan_check_bytes(const struct history_source *source, uint64_t bytes)
@@ -467,7 +500,9 @@ const struct plan_step *plan_find_step(const struct plan *plan, struct bytes key
 enum err_code plan_measure(const struct history_source *source, struct plan *plan)
 {
     for (size_t i = 0; i < plan->count; i++) {
-        enum err_code code = add_piece_bytes(source, plan->steps[i], &plan->bytes);
+        enum err_code code = check_content(source, plan->steps[i]);
+        if (!code)
+            code = add_piece_bytes(source, plan->steps[i], &plan->bytes);
         if (code)
             return code;
         plan->bytes += step_bytes(plan->steps[i]);
@@ -560,7 +595,7 @@ enum err_code plan_restore(const struct history_source *source, const struct his
     code = gather_all(source, change, comparison, exists, kept, ret);
     if (code)
         return code;
-    keep_folders_of_leases(source, ret);
+    keep_folders_of_skipped(source, ret);
     decide_groups(ret);
     drop_equal(ret);
     return finish(source, ret);

@@ -74,7 +74,7 @@ void plan_add_obstacle(const struct history_source *source, struct plan *plan,
                        const struct tree_pair *pair, enum history_obstacle obstacle);
 /* Also leaves only the first kind of obstacle for each path. */
 void plan_sort_obstacles(struct plan *plan);
-/* Sets bytes and creates. TOO_WIDE as plan_check_bytes. */
+/* Sets bytes and creates. TOO_WIDE as plan_check_bytes; COMPACTED: a step needs erased content. */
 enum err_code plan_measure(const struct history_source *source, struct plan *plan) MUST_USE;
 /* Returns TOO_WIDE. */
 enum err_code plan_too_many_keys(const struct history_source *source) MUST_USE;

@@ -225,7 +225,8 @@ static enum err_code run_plan(const struct history_source *source,
                                     .may_be_empty = query->may_be_empty,
                                     .edits = query->edits,
                                     .undone = query->undone,
-                                    .skips_leases = true};
+                                    .skips_leases = true,
+                                    .skips_erased = query->want_obstacles};
     struct plan plan;
     enum err_code code =
         is_undo ? undo_plan(source, &change, &plan) : plan_restore(source, &change, &plan);
@@ -285,6 +286,7 @@ enum err_code history_query_run(const struct history_source *source,
         return run_effect(source, query, ret);
     case HISTORY_EFFECTS:
         return runs_read(source, query, ret);
+    case HISTORY_ERASE_PLAN:
     case HISTORY_PINS:
         break;
     }

@@ -14,6 +14,7 @@
 struct history_source {
     const struct view *view;
     kv_rev floor, newest;
+    kv_rev erased_floor; /* only versions that it has superseded can be erased */
     kv_time floor_time;
     kv_time clock;      /* the highest stamp that was applied */
     uint64_t origin;    /* the seed of file ids */

@@ -28,7 +28,8 @@ enum head_flags {
     HEAD_LEASE = 1 << 3,
     HEAD_FIRST = 1 << 4,                /* created by this very revision */
     HEAD_PIECES = 1 << 5,
-    HEAD_ALL = (1 << 6) - 1,
+    HEAD_ERASED = 1 << 6,
+    HEAD_ALL = (1 << 7) - 1,
 };
 
 #define STEPS_MAX 8                     /* rows passed over one by one before a seek is cheaper */
@@ -48,6 +49,8 @@ static uint8_t flags_of(const struct head *head)
         flags |= HEAD_LEASE;
     if (head->list_size)
         flags |= HEAD_PIECES;
+    if (head->is_erased)
+        flags |= HEAD_ERASED;
     if (head->create_revision == head->mod.main && head->create_time == head->mod_time)
         flags |= HEAD_FIRST;
     return (uint8_t)flags;
@@ -78,6 +81,8 @@ static size_t body_encode(uint8_t *to, const struct head *head)
         revision_encode(to + size, head->place);
         size += REVISION_SIZE;
     }
+    if (flags & HEAD_ERASED)
+        size += varint_encode(to + size, (uint64_t)head->erased_at);
     return size;
 }
 
@@ -111,6 +116,11 @@ static void body_decode(struct cursor *from, struct head *ret)
         struct bytes place = cursor_take(from, REVISION_SIZE);
         if (!from->failed)
             ret->place = revision_decode(place.data);
+    }
+    if (flags & HEAD_ERASED) {
+        ret->is_erased = true;
+        ret->erased_at = (kv_rev)cursor_varint(from);
+        from->failed |= ret->is_inline || ret->erased_at < 0;
     }
 }
 
@@ -270,6 +280,8 @@ enum err_code index_stored(const struct view *view, const struct head *head,
 {
     uint8_t row[VALUE_ROW_SIZE];
     struct bytes value;
+    if (head->is_erased)
+        return err_set(err, ERR_COMPACTED, "the content of this version was erased");
     index_value_row(row, head->place);
     enum err_code code = view_get(view, bytes_of(row, sizeof(row)), arena, &value, err);
     if (code == ERR_NOT_FOUND)
@@ -749,7 +761,7 @@ enum err_code index_forget(struct batch *batch, struct bytes key, const struct h
                            uint64_t *ret_bytes, struct err *err)
 {
     bool value_gone = head->is_inline;
-    if (!head->is_tombstone && !head->is_inline) {
+    if (!head->is_tombstone && !head->is_inline && !head->is_erased) {
         enum err_code code = value_disown(batch, head->place, &value_gone, err);
         if (code)
             return code;
@@ -759,4 +771,19 @@ enum err_code index_forget(struct batch *batch, struct bytes key, const struct h
     batch_delete(batch, buf_bytes(key_row));
     *ret_bytes = key.size + (value_gone ? stored_size(head) : 0);
     return ERR_OK;
+}
+
+enum err_code index_erase(struct batch *batch, struct bytes key, const struct head *head, kv_rev erased_at,
+                          bool *ret_is_gone, struct err *err)
+{
+    struct head erased = *head;
+    CHECK(!head->is_tombstone && !head->is_erased);
+    *ret_is_gone = head->is_inline;
+    enum err_code code = head->is_inline ? ERR_OK : value_disown(batch, head->place, ret_is_gone, err);
+    erased.is_inline = false;
+    erased.is_erased = true;
+    erased.erased_at = erased_at;
+    if (!code)
+        version_put(batch, key, &erased, BYTES_EMPTY);
+    return code;
 }

@@ -25,8 +25,10 @@ struct head {
     uint64_t list_size;                 /* not 0: it stands in pieces, and the value row has their list */
     kv_time create_time, mod_time;
     bool is_tombstone;                  /* then only mod and mod_time count */
+    bool is_erased;                     /* it has lost its value, and is not inline (mvcc/store/erase.h) */
     bool is_inline;                     /* the value stands in the key row, else in the value row at */
     struct revision place;              /* where: mod itself, or the version it was moved from */
+    kv_rev erased_at;                   /* as in history_state */
 };
 
 /* Returns the bytes that the version itself stores for its value. */
@@ -80,7 +82,8 @@ enum err_code index_get_exact(const struct view *view, struct bytes key, struct 
 enum err_code index_get_row(const struct view *view, struct bytes key, struct revision mod,
                             struct arena *arena, struct head *ret, struct bytes *ret_inline,
                             struct err *err) MUST_USE;
-/* Reads the value row of a version that is not inline: its value, or its list of pieces. */
+/* Reads the value row of a version that is not inline: its value, or its list of pieces. COMPACTED: it is erased. So fails
+ * all that reads a value. */
 enum err_code index_stored(const struct view *view, const struct head *head, struct arena *arena, struct bytes *ret,
                            struct err *err) MUST_USE;
 /* The value of a version whose head is known. Here and above, one in pieces is as of large_read_or_mark. */
@@ -146,6 +149,9 @@ void index_put_tombstone(struct batch *batch, struct bytes key, struct revision 
  * it goes with its row there (changes.h). ret_bytes: the logical bytes that are gone (see version_bytes). */
 enum err_code index_forget(struct batch *batch, struct bytes key, const struct head *head,
                            uint64_t *ret_bytes, struct err *err) MUST_USE;
+/* Erases the value of a version that has one, and is superseded. ret_is_gone: no other version has that value. */
+enum err_code index_erase(struct batch *batch, struct bytes key, const struct head *head, kv_rev erased_at,
+                          bool *ret_is_gone, struct err *err) MUST_USE;
 
 /* Both find the number of versions that refer to a value row which exists. */
 enum err_code index_owners(struct batch *batch, struct revision place, uint64_t *ret, struct err *err) MUST_USE;
@@ -155,7 +161,7 @@ enum err_code index_owners_in(const struct view *view, struct revision place, ui
 static inline uint64_t version_bytes(struct bytes key, const struct head *head)
 {
     bool owns = head->is_inline || revision_compare(head->place, head->mod) == 0;
-    return key.size + (head->is_tombstone || !owns ? 0 : stored_size(head));
+    return key.size + (head->is_tombstone || head->is_erased || !owns ? 0 : stored_size(head));
 }
 
 #endif

@@ -56,6 +56,31 @@ enum err_code large_list(const struct view *view, const struct head *head, struc
     return code;
 }
 
+enum err_code large_is_erased(const struct view *view, const struct head *head, bool *ret,
+                              struct err *err)
+{
+    struct arena arena = {0};
+    struct bytes list = BYTES_EMPTY;
+    struct err why = {0};
+    struct piece_extent extent;
+    uint64_t previous_id = 0;
+    enum err_code code = head->list_size ? large_list(view, head, &arena, &list, &why) : ERR_OK;
+    *ret = head->is_erased || code == ERR_COMPACTED;
+    for (struct piece_cursor cursor = {.list = cursor_of(list)};
+         !code && !*ret && piece_cursor_next(&cursor, &extent);) {
+        struct head piece;
+        if (!extent.id || extent.id == previous_id)
+            continue;
+        previous_id = extent.id;
+        code = index_newest(view, piece_key(extent.id, &arena), head->mod.main, &piece, &why);
+        if (code == ERR_NOT_FOUND)
+            code = piece_lacks(extent.id, head->mod.main, &why);
+        *ret = !code && piece.is_erased;
+    }
+    arena_release(&arena);
+    return code && !*ret ? err_set(err, code, "%s", why.text) : ERR_OK;
+}
+
 /* ---- values ---- */
 
 struct part {

@@ -25,6 +25,9 @@ enum err_code large_list_read(const struct view *view, const struct head *head, 
 /* The same for callers that need only the list. */
 enum err_code large_list(const struct view *view, const struct head *head, struct arena *arena,
                          struct bytes *ret, struct err *err) MUST_USE;
+/* Finds out whether the version of head, or one of its chunks, is erased. Versions share chunks. */
+enum err_code large_is_erased(const struct view *view, const struct head *head, bool *ret,
+                              struct err *err) MUST_USE;
 /* Reads the first size bytes of the value of head, or all if it has fewer. */
 enum err_code large_read(const struct view *view, const struct head *head, uint64_t size,
                          struct arena *arena, struct bytes *ret, struct err *err) MUST_USE;

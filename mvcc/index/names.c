@@ -496,6 +496,7 @@ static void answer_value(const struct name_row *row, struct kv_name *ret)
     ret->lease = row->value.lease;
     ret->size = row->value.size;
     ret->is_in_pieces = row->value.list_size != 0;
+    ret->is_erased = row->value.is_erased;
     ret->create_time = row->value.create_time;
     ret->mod_time = row->value.mod_time;
 }

@@ -23,6 +23,7 @@
 #define PIN_NAME_PREFIX KV_PIN_PREFIX "name/"
 #define PIN_DATA_PREFIX KV_PIN_PREFIX "data/"
 #define PIN_LEASED_PREFIX KV_SYSTEM_PREFIX "leased/" /* among the copies */
+#define PIN_SPACE_SIZE (sizeof PIN_DATA_PREFIX - 1 + 16 + 1)
 
 /* Appends the key that exists while the pin with this id does. */
 void pin_marker_append(struct buf *ret, kv_rev id);
@@ -32,6 +33,13 @@ void pin_space_append(struct buf *ret, kv_rev id);
 static inline bool pin_is_copy(struct bytes key)
 {
     return bytes_starts_with(key, BYTES_LITERAL(PIN_DATA_PREFIX));
+}
+
+/* Returns the key that key is a copy of, or nothing if it is no copy. */
+static inline struct bytes pin_copied_key(struct bytes key)
+{
+    return pin_is_copy(key) && key.size > PIN_SPACE_SIZE ? bytes_skip(key, PIN_SPACE_SIZE)
+                                                         : BYTES_EMPTY;
 }
 
 /* Returns true if this version is a copy that shares the value row of its source. */

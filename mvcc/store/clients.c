@@ -30,9 +30,7 @@ enum err_code clients_load(struct store *store, struct err *err)
 enum err_code clients_compact(struct store *store, kv_rev revision, struct err *err)
 {
     uint8_t row[8];
-    kv_rev floor =
-        store->client_floor > store->state.floor ? store->client_floor : store->state.floor;
-    if (revision <= floor)
+    if (revision <= store->client_floor || revision <= content_floor(store))
         return err_set(err, ERR_COMPACTED, "mvcc: required revision has been compacted");
     if (revision > store->state.revision)
         return err_set(err, ERR_FUTURE, "mvcc: required revision is a future revision");
@@ -44,7 +42,7 @@ enum err_code clients_compact(struct store *store, kv_rev revision, struct err *
 
 kv_rev store_client_floor(struct store *store)
 {
-    kv_rev own = store->client_floor_published, floor = store->floor;
+    kv_rev own = store->client_floor_published, floor = store_content_floor(store);
     return own > floor ? own : floor;
 }
 

@@ -317,7 +317,7 @@ static enum err_code forget(struct store *store, struct walk *walk, struct bytes
     enum err_code code = index_forget(store->batch, key, head, &bytes, err);
     walk->bytes += bytes;
     int64_t pinned = 0;
-    if (!code && !head->is_tombstone && bytes == key.size && !head->is_inline)      /* the value row has other owners */
+    if (!code && !head->is_tombstone && bytes == key.size && !head->is_inline && !head->is_erased)  /* the row has other owners */
         code = pinned_add_exclusive(store->batch, head, 1, &pinned, err);
     quota_count_live(store->quota, pinned);
     return code;
@@ -446,12 +446,16 @@ static void publish_owed(struct store *store)
     pthread_mutex_unlock(&store->lock);
 }
 
-enum err_code store_compact_step(struct store *store, bool *ret_done, kv_rev *ret_revision,
-                                 uint64_t *ret_bytes, struct err *err)
+void compact_note_deleted(struct store *store, uint64_t bytes)
+{
+    store->deleted_bytes += bytes;
+    values_note_deleted(store->backend, bytes);
+}
+
+static enum err_code step(struct store *store, bool *ret_done, kv_rev *ret_revision, uint64_t *ret_bytes, struct err *err)
 {
     struct walk walk;
     bool more = false;
-    CHECK(!store->is_open);
     *ret_revision = 0;
     *ret_bytes = 0;
     *ret_done = store->walks == 0;
@@ -478,14 +482,30 @@ enum err_code store_compact_step(struct store *store, bool *ret_done, kv_rev *re
     store->walks_published = store->walks;
     *ret_done = store->walks == 0;
     if (!more) {
-        store->deleted_bytes += walk.bytes;
-        values_note_deleted(store->backend, walk.bytes);
+        compact_note_deleted(store, walk.bytes);
         *ret_revision = walk.target;
         *ret_bytes = walk.bytes;
         TRACE(store->trace, "store compacted revision=%lld bytes=%llu", (long long)walk.target,
               (unsigned long long)walk.bytes);
     }
     return ERR_OK;
+}
+
+enum err_code store_compact_step(struct store *store, bool *ret_done, kv_rev *ret_revision,
+                                 uint64_t *ret_bytes, struct err *err)
+{
+    CHECK(!store->is_open);
+    return step(store, ret_done, ret_revision, ret_bytes, err);
+}
+
+enum err_code compact_finish_walks(struct store *store, struct err *err)
+{
+    struct store_figure figure;
+    enum err_code code = ERR_OK;
+    CHECK(store->entries == 0);
+    for (bool is_done = false; !code && !is_done;)
+        code = step(store, &is_done, &figure.revision, &figure.bytes, err);
+    return code;
 }
 
 uint64_t store_compact_walks(struct store *store) { return store->walks_published; }

@@ -102,7 +102,7 @@ kv_rev store_watch_floor(struct store *store)
     kv_rev gap_end =
         store->gaps.size >= 8 ? (kv_rev)get_le64(store->gaps.data + store->gaps.size - 8) : 0;
     pthread_mutex_unlock(&store->lock);
-    kv_rev floor = store->floor;
+    kv_rev floor = store_content_floor(store);
     return gap_end > floor ? gap_end : floor;
 }
 

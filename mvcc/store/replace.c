@@ -83,6 +83,8 @@ static enum err_code batch_again(struct store *store, const struct store_replay 
     store_begin(store);
     for (; !code && *at < replay->count && bytes < REPLAY_BATCH_BYTES; ++*at) {
         const struct entry *entry = &replay->entries[*at];
+        if (store->entries && entry->type == ENTRY_NORMAL && entry_request_erases(blob_bytes(entry->payload)))
+            break;
         bytes += REPLAY_ENTRY_BYTES + blob_bytes(entry->payload).size;
         if (entry->index > store->state.applied)
             code = entry_again(store, entry, replay->configurations[*at], err);

@@ -1,6 +1,7 @@
 #include "mvcc/store/restore.h"
 
 #include "mvcc/history/undo.h"
+#include "mvcc/store/erase.h"
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/links.h"
 #include "mvcc/store/pieces.h"
@@ -253,6 +254,7 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
     const struct store *store = txn->store;
     struct history_source source = {.view = &txn->view,
                                     .floor = txn->floor,
+                                    .erased_floor = store->erased_floor,
                                     .newest = txn->main - 1,
                                     .floor_time = store->state.floor_time,
                                     .origin = store->origin,
@@ -262,7 +264,7 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
                                     .err = err};
     if (!txn->privileged)
         return err_set(err, ERR_DENIED,
-                       "only root and the member's user may restore, undo, publish and pin");
+                       "only root and the member's user may restore, undo, publish, pin and erase");
     enum err_code code = history_change_validate(change, err);
     if (code || (txn->publisher && publishers_is_repeated(txn)))
         return code;
@@ -270,6 +272,8 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
         return replace_scope(txn, &source, change);
     if (change->action == HISTORY_UNDO)
         return undo_revisions(txn, &source, change);
+    if (change->action == HISTORY_ERASE)
+        return erase_apply(txn, change, err);
     if (change->action == HISTORY_UNGUARD)
         return rollback_guards_end(txn, change, err);
     return change->action == HISTORY_PIN ? pin_create(txn, &source, change)

@@ -46,10 +46,10 @@ enum err_code scrub_apply(struct store *store, raft_index index,
             return code;
         history_cut(store, KV_HISTORY_ASKED);
     }
-    store->scrub.requested = (struct scrub_request){index, store->state.floor};
+    store->scrub.requested = (struct scrub_request){index, content_floor(store)};
     uint8_t *row = batch_put_place(store->batch, BYTES_LITERAL(META_SCRUB), REQUEST_SIZE);
     put_le64(row, index);
-    put_le64(row + 8, (uint64_t)store->state.floor);
+    put_le64(row + 8, (uint64_t)store->scrub.requested.floor);
     return ERR_OK;
 }
 

@@ -17,7 +17,7 @@
 
 struct scrub_request {
     raft_index index; /* 0: there was none */
-    kv_rev floor;     /* after its entry */
+    kv_rev floor;     /* store_content_floor after its entry */
 };
 
 struct scrub_completion {

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "mvcc/backend/values.h"
+#include "mvcc/store/erase.h"
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/links.h"
 #include "mvcc/store/publishers.h"
@@ -198,6 +199,8 @@ enum err_code store_load(struct store *store, struct err *err)
         code = last_backup_load(store, err);
     if (!code)
         code = clients_load(store, err);
+    if (!code)
+        code = erase_load(store, err);
     if (!code)
         code = quota_load(store->quota, store->backend, err);
     if (!code)
@@ -415,7 +418,7 @@ void store_begin(struct store *store)
 {
     CHECK(!store->is_open);
     store->is_open = true;
-    store->entries = store->response_bytes = 0;
+    store->entries = store->response_bytes = store->erased_bytes = 0;
     changes_clear(store);
     written_begin(&store->written, store->state.revision);
 }
@@ -548,7 +551,7 @@ static enum err_code apply_history(struct store *store, const struct entry_reque
     enum err_code code = publishers_admit(&txn, request, &ret->err);
     if (!code)
         code = history_change_apply(&txn, &request->change, &ret->err);
-    ret->result = (struct kv_op_result){.kind = KV_OP_TXN, .txn = {.succeeded = txn.sub > 0}};
+    ret->result = (struct kv_op_result){.kind = KV_OP_TXN, .txn = {.succeeded = txn.sub > 0 || txn.has_saves}};
     return answer_txn(&txn, code, ret, err);
 }
 
@@ -796,7 +799,9 @@ enum err_code store_apply(struct store *store, const struct entry *entry, bool w
         return store_dead(store, err);
     CHECK(entry->index > store->state.applied);
     enum err_code code = ERR_OK;
-    if (blob_bytes(entry->payload).size)
+    if (store->walks && entry_request_erases(blob_bytes(entry->payload)) && !MUTANT(ERASURE_SKIPS_WALK))
+        code = compact_finish_walks(store, err);
+    if (!code && blob_bytes(entry->payload).size)
         code = apply_payload(store, entry, want, ret, err);
     arena_clear(&store->scratch);
     if (!want && ret->result.kind == KV_OP_TXN) {
@@ -854,5 +859,7 @@ enum err_code store_commit(struct store *store, struct err *err)
         return store_die(store, code);
     store_publish(store);
     checkpoint_note(store, bytes);
+    if (store->erased_bytes)
+        compact_note_deleted(store, store->erased_bytes);
     return ERR_OK;
 }

@@ -34,6 +34,7 @@
 #define META_CLIENT_ALARMS "mclient-alarms"     /* for each: member id, 8 bytes; kind, 1 byte */
 #define META_CLIENTS                                                                               \
     "mclients" /* floor of etcd's clients: 8 bytes; no row: they have none of their own */
+#define META_ERASED "merased"           /* the erased floor (erase.h): 8 bytes; no row: 0 */
 #define META_GAPS "mgaps"               /* revisions that restores skipped */
 #define META_LAST_BACKUP "mlast-backup" /* a time; no row: never */
 #define META_ORIGIN "morigin"           /* 8 bytes; no row: the cluster id */
@@ -108,6 +109,7 @@ struct store {
     struct store_figure owed;           /* of the lowest of the latter */
     struct store_scrub scrub;
     unsigned reason;                    /* enum kv_history_reason */
+    uint64_t erased_bytes;              /* by this batch */
     uint64_t refused_bytes;             /* store_history.refused_bytes */
 
     kv_rev reclaim_from;                /* of the next step of a pass; 0: none is under way; see reclaim.c */
@@ -118,6 +120,7 @@ struct store {
     _Atomic uint64_t writes;            /* of the state row that have begun */
     _Atomic raft_index applied, scrub_index;
     _Atomic raft_term term;
+    _Atomic kv_rev erased_floor;        /* the writer's too: it rises before its batch is written */
     _Atomic kv_rev revision, floor, walking_published;
     _Atomic kv_time floor_time, clock, last_backup_published;
     _Atomic uint64_t walks_published, refused_published;
@@ -247,8 +250,18 @@ enum err_code compact_announce(struct store *store, kv_rev revision, struct err 
  * another figure. IO. */
 enum err_code compact_credit(struct store *store, kv_rev revision, uint64_t bytes,
                              struct err *err) MUST_USE;
+/* Does all steps that are left, at the beginning of a batch. Errors: as store_compact_step. */
+enum err_code compact_finish_walks(struct store *store, struct err *err) MUST_USE;
+/* Counts bytes that a written batch has deleted, so that their disk space is freed in time. */
+void compact_note_deleted(struct store *store, uint64_t bytes);
 /* Counts walks and figures left by an earlier run. IO. */
 enum err_code compact_load(struct store *store, struct err *err) MUST_USE;
+
+/* Returns the writer's store_content_floor. */
+static inline kv_rev content_floor(const struct store *store)
+{
+    return store->erased_floor > store->state.floor ? store->erased_floor : store->state.floor;
+}
 
 /* history.c */
 

@@ -171,7 +171,7 @@ enum err_code txn_put_moved(struct txn *txn, struct bytes key, const struct head
                             struct bytes from_key, const struct head *from, struct err *err)
 {
     struct bytes value = BYTES_EMPTY;
-    CHECK(!from->is_tombstone);
+    CHECK(!from->is_tombstone && !from->is_erased);
     if (from->is_inline || (system_is_inside(key) && !piece_is_key(key) && !pin_is_copy(key))) {
         enum err_code code = index_value(&txn->view, from_key, from, &txn->arena, &value, err);
         if (code)
@@ -469,7 +469,8 @@ static enum err_code check_rename(struct txn *txn, const struct kv_rename *renam
 
 static kv_rev read_floor(const struct txn *txn)
 {
-    return txn->is_of_client && txn->store->client_floor > txn->floor ? txn->store->client_floor : txn->floor;
+    kv_rev floor = content_floor(txn->store);
+    return txn->is_of_client && txn->store->client_floor > floor ? txn->store->client_floor : floor;
 }
 
 static enum err_code check_path(struct txn *txn, const struct path *path, struct weight *weight,
@@ -746,7 +747,7 @@ struct history {
 
 static enum err_code readable(struct txn *txn, kv_rev at, struct err *err)
 {
-    if (at >= txn->floor)
+    if (at >= content_floor(txn->store))
         return ERR_OK;
     return err_set(err, ERR_SESSION_LOST,
                    "the request was applied, but its response has been compacted");

@@ -64,7 +64,7 @@ struct watch_hub *watch_hub_new(struct store *store, uint64_t seed)
     struct watch_hub *hub = mem_xzalloc(sizeof *hub);
     hub->store = store;
     hub->told = store_revision(store);
-    hub->floor = store_compact_revision(store);
+    hub->floor = store_content_floor(store);
     for (size_t i = 0; i < STATE_COUNT; i++)
         list_init(&hub->watchers[i]);
     list_init(&hub->asked);
@@ -182,7 +182,7 @@ static void sort_again(struct watch_hub *hub, struct watcher *watcher)
 static void end_compacted(struct watch_hub *hub)
 {
     static const enum state behind[] = {LATE, SLOW};
-    kv_rev floor = store_compact_revision(hub->store);
+    kv_rev floor = store_content_floor(hub->store);
     if (floor == hub->floor)
         return;
     hub->floor = floor;
@@ -449,7 +449,7 @@ static enum err_code drafts_build(struct watch_hub *hub, struct err *err)
 {
     struct watch_tell *tell = &hub->tell;
     struct view view = view_open(hub->store->backend);
-    kv_rev floor = hub->store->floor;
+    kv_rev floor = store_content_floor(hub->store);
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < tell->count && !code; i++)
         if (tell->drafts[i]->is_wanted)
@@ -754,7 +754,7 @@ void watch_hub_jump(struct watch_hub *hub, struct store *store, const struct kv_
     const struct kv_event **wanted = mem_xalloc((count + 1) * sizeof *wanted);
     admit(hub);
     hub->store = store;
-    hub->floor = store_compact_revision(store);
+    hub->floor = store_content_floor(store);
     written_want(&store->written, count_all(hub) > 0);
     for (struct watcher *watcher; revision > hub->told && (watcher = find_behind(hub, revision));) {
         struct kv_watch *watch = watcher->watch;

@@ -122,7 +122,7 @@ void watch_reading_run(struct watch_reading *reading)
     reading->covered = reading->from - 1;
     reading->is_too_wide = false;
     /* Looked at after the snapshot was taken: what that may lack is below this floor. */
-    scan.floor = reading->store->floor;
+    scan.floor = store_content_floor(reading->store);
     if (reading->from < scan.floor) {
         reading->code = ERR_COMPACTED;
     } else {

@@ -157,6 +157,8 @@
     X(DAMAGE_READ_SUCCEEDS, "a read that has waited for a repair in vain returns no error")        \
     /* compaction, leases, watches */                                                              \
     X(COMPACTION_GOES_BEYOND, "compaction looks at one revision too many")                         \
+    X(ERASURE_SKIPS_WALK, "an erasure does not wait for the compaction")                           \
+    X(ERASURE_TAKES_CURRENT, "an erasure takes a version that is not superseded")                  \
     X(COMPACTION_DROPS_TOMBSTONE, "the tombstones of the floor itself go")                         \
     X(LEASE_LEAVES_KEYS, "a lease ends and its keys stay")                                         \
     X(LEASE_ENDS_RENEWED, "a renewal does not move the end of a lease")                            \

@@ -201,6 +201,7 @@ static bool is_long_query(const struct history_query *query)
     case HISTORY_LIST:
     case HISTORY_EFFECT:
     case HISTORY_EFFECTS:
+    case HISTORY_ERASE_PLAN:
         return true;
     case HISTORY_PINS:
     case HISTORY_FEED:

@@ -1,0 +1,74 @@
+/* Erasures: HISTORY_ERASE drops the content of old versions, and HISTORY_ERASE_PLAN chooses them
+ * (history.h). Keys, sizes, attributes, authors and times stay. mvcc/store/erase.h has the rules.
+ *
+ * A list of versions is part of a log entry. It has for each: the size of the key (varint; 0 for
+ * the key of the previous version), the key, and the main and sub revision (varints).
+ *
+ * Pure.
+ */
+#ifndef PROTO_ERASURE_H
+#define PROTO_ERASURE_H
+
+#include "proto/kv.h"
+
+#define ERASURE_VERSIONS_MAX 1000 /* in one entry, which delays all others for milliseconds */
+
+/* ---- lists of versions ---- */
+
+struct erasure_version {
+    struct bytes key; /* not empty */
+    kv_rev main;
+    int64_t sub;
+};
+
+/* previous_key is that of the last version in list, or empty. */
+void erasure_list_append(struct buf *list, struct bytes previous_key,
+                         const struct erasure_version *version);
+
+struct erasure_cursor {
+    struct cursor list;             /* failed: it is malformed */
+    struct erasure_version version; /* zeroed at first; borrows from the list */
+};
+
+/* Moves to the next version. Returns false at the end, and for malformed input. */
+bool erasure_cursor_next(struct erasure_cursor *cursor);
+/* Replaces ret by as many of the next versions as one entry takes. Returns false if none is left. */
+bool erasure_cursor_take(struct erasure_cursor *cursor, struct buf *ret);
+/* Returns true if list is well-formed, and one entry takes it. */
+bool erasure_list_fits_entry(struct bytes list);
+
+/* ---- plans ---- */
+
+enum erasure_kind {
+    /* What loses content: */
+    ERASURE_FILE,    /* old versions of key */
+    ERASURE_UNSAVED, /* what writers have sent and never saved; it has no key */
+    ERASURE_OUTPUT,  /* what commands of hosts have printed in rollouts of the folder key */
+    /* What keeps it: */
+    ERASURE_MOVED,  /* key was renamed to other, which is outside the paths */
+    ERASURE_LINKED, /* other is a hard link of key, outside the paths */
+    ERASURE_COPY,   /* key is a backup or swap file that still exists */
+    ERASURE_KIND_COUNT
+};
+
+struct erasure_item {
+    enum erasure_kind kind;
+    struct bytes key, other;
+    uint64_t version_count; /* of the key itself */
+    uint64_t bytes;         /* that return to the quota */
+};
+
+struct erasure_plan {
+    /* Entries must take them in this order. Then a plan that is made after an interruption still
+     * finds the rest, because no list of pieces is erased before its pieces. */
+    struct bytes versions;
+    kv_rev revision; /* for the entries: it has superseded all versions */
+    const struct erasure_item *items;
+    size_t item_count;
+};
+
+void erasure_plan_encode(const struct erasure_plan *plan, struct buf *ret);
+/* ret borrows from from, and its items live in arena. Returns false for malformed input. */
+bool erasure_plan_decode(struct bytes from, struct arena *arena, struct erasure_plan *ret) MUST_USE;
+
+#endif
