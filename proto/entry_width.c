@@ -5,7 +5,7 @@
 #include "proto/kv_pb.h"
 
 #define FIELD_HISTORY_CHANGE 25 /* of EntryRequest in schema/kv.proto */
-#define NARROW_LIMIT 64 /* keys of an interval that are read in no time */
+#define NARROW_LIMIT 64         /* keys of an interval that are read in no time */
 
 static bool ops_are_wide(const struct kv_op *ops, size_t count)
 {
@@ -68,6 +68,7 @@ bool entry_request_erases(struct bytes payload)
     struct history_change change;
     if (payload.size < ENTRY_STAMP_SIZE)
         return false;
-    struct bytes found = wire_find_bytes(bytes_skip(payload, ENTRY_STAMP_SIZE), FIELD_HISTORY_CHANGE);
+    struct bytes found =
+        wire_find_bytes(bytes_skip(payload, ENTRY_STAMP_SIZE), FIELD_HISTORY_CHANGE);
     return found.size && history_change_decode(found, &change) && change.action == HISTORY_ERASE;
 }

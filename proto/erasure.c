@@ -60,7 +60,7 @@ bool erasure_list_fits_entry(struct bytes list)
 
 /* ---- plans, in the form of protobuf ---- */
 
-enum { PLAN_VERSIONS = 1, PLAN_REVISION, PLAN_ITEM };
+enum { PLAN_VERSIONS = 1, PLAN_REVISION, PLAN_ITEM, PLAN_FLOOR };
 enum { ITEM_KIND = 1, ITEM_KEY, ITEM_OTHER, ITEM_VERSION_COUNT, ITEM_BYTES };
 
 void erasure_plan_encode(const struct erasure_plan *plan, struct buf *ret)
@@ -68,6 +68,7 @@ void erasure_plan_encode(const struct erasure_plan *plan, struct buf *ret)
     struct buf inner = {0};
     wire_put_some_bytes(ret, PLAN_VERSIONS, plan->versions);
     wire_put_some_u64(ret, PLAN_REVISION, (uint64_t)plan->revision);
+    wire_put_some_u64(ret, PLAN_FLOOR, (uint64_t)plan->floor);
     for (size_t i = 0; i < plan->item_count; i++) {
         const struct erasure_item *item = &plan->items[i];
         buf_clear(&inner);
@@ -112,6 +113,8 @@ bool erasure_plan_decode(struct bytes from, struct arena *arena, struct erasure_
             ret->versions = wire_bytes(&cursor, &field);
         else if (field.number == PLAN_REVISION)
             ret->revision = wire_i64(&cursor, &field);
+        else if (field.number == PLAN_FLOOR)
+            ret->floor = wire_i64(&cursor, &field);
         else if (field.number == PLAN_ITEM &&
                  !item_decode(wire_bytes(&cursor, &field), &items[ret->item_count++]))
             return false;

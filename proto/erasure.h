@@ -63,6 +63,7 @@ struct erasure_plan {
      * finds the rest, because no list of pieces is erased before its pieces. */
     struct bytes versions;
     kv_rev revision; /* for the entries: it has superseded all versions */
+    kv_rev floor;    /* what it has superseded may be compacted or erased already */
     const struct erasure_item *items;
     size_t item_count;
 };

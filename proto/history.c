@@ -160,7 +160,8 @@ enum err_code history_change_validate(const struct history_change *change, struc
     bool needs_since = is_publish || change->action == HISTORY_UNGUARD || change->ends_guard;
     if (change->action < HISTORY_RESTORE || change->action > HISTORY_ERASE)
         return err_set(err, ERR_INVALID, "unknown action %u", (unsigned)change->action);
-    if (change->revision < (is_restore || is_erasure ? 1 : 0) || change->unchanged_since < (needs_since ? 1 : 0))
+    if (change->revision < (is_restore || is_erasure ? 1 : 0) ||
+        change->unchanged_since < (needs_since ? 1 : 0))
         return err_set(err, ERR_INVALID, "the request has no valid revision");
     if (change->message.size > HISTORY_MESSAGE_SIZE_MAX ||
         change->edits.size > HISTORY_EDITS_SIZE_MAX || change->guard.size > HISTORY_GUARD_SIZE_MAX)

@@ -211,8 +211,8 @@ struct history_query {
     uint32_t limit;     /* LOG, DIFF, LIST, EFFECT: 1 to HISTORY_PAGE_MAX; 0: the maximum */
     struct bytes after; /* DIFF with has_after: the key of the previous result's last difference */
     bool has_after;
-    bool may_be_empty;          /* PLAN */
-    bool want_obstacles;        /* PLAN: keys with a lease and erased files follow the differences */
+    bool may_be_empty;   /* PLAN */
+    bool want_obstacles; /* PLAN: keys with a lease and erased files follow the differences */
     struct bytes undone, edits; /* UNDO_PLAN; edits also PLAN and ERASE_PLAN */
     bool want_notes;            /* LOG. EFFECTS: the result has priors */
     unsigned tested_traits;     /* LOG: enum history_trait, for history_point.absent_traits */
@@ -345,8 +345,8 @@ struct history_result {
     struct history_prior *priors; /* EFFECTS: in the order of the runs */
     size_t prior_count;
     struct bytes erasure; /* ERASE_PLAN: for erasure_plan_decode */
-    kv_rev next; /* LOG: the revision of the next query; 0: no older change exists */
-    bool more;   /* DIFF, LIST, EFFECT, ERASE_PLAN */
+    kv_rev next;          /* LOG: the revision of the next query; 0: no older change exists */
+    bool more;            /* DIFF, LIST, EFFECT, ERASE_PLAN */
 };
 
 /* Returns the scope of a folder whose names begin with directory, which is empty or ends in '/'.

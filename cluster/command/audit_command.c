@@ -9,8 +9,9 @@
 
 /* The member itself describes those that use etcd's API, such as "user" and "snapshot save".
  * tests/script/audit fails for a command or action that it has not classified. */
-static const char *const administrative[] = {"compact", "config", "host",    "member", "pin",
-                                             "rollout", "stop",   "upgrade", "verify", NULL};
+static const char *const administrative[] = {"compact", "config", "erase",   "host",
+                                             "member",  "pin",    "rollout", "stop",
+                                             "upgrade", "verify", NULL};
 
 static const char *const public_options[] = {
     "absent",       "bake",    "group",  "invitation", "max-failures",

@@ -268,6 +268,7 @@ static enum err_code save(struct file *file, time_t *granted_s)
 /* ---- all files ---- */
 
 struct scan {
+    const struct scrub *scrub;
     struct client *client;
     struct err *err;
     kv_rev revision;
@@ -276,9 +277,10 @@ struct scan {
     time_t granted_s; /* of the last lease */
 };
 
-static void print_file(struct bytes key, const char *text, const char *reason)
+static void print_file(const struct scan *scan, struct bytes key, const char *text,
+                       const char *reason)
 {
-    terminal_print_line(stderr, "concordfs compact: \"%.*s\" %s%s", (int)key.size,
+    terminal_print_line(stderr, "concordfs %s: \"%.*s\" %s%s", scan->scrub->command, (int)key.size,
                         (const char *)key.data, text, reason);
 }
 
@@ -289,7 +291,7 @@ static enum err_code visit(struct scan *scan, const struct kv_item *item)
     enum err_code code = find_partial(&file);
     scan->found_count += file.has_partial;
     if (!code && file.has_partial && scan->action == SCAN_NAME)
-        print_file(item->key, "keeps bytes that were overwritten or truncated", "");
+        print_file(scan, item->key, "keeps bytes that were overwritten or truncated", "");
     if (!code && file.has_partial && scan->action == SCAN_SAVE) {
         code = save(&file, &scan->granted_s);
         /* A conflict needs another round too. It is normal for the second of two hard links, which
@@ -297,7 +299,7 @@ static enum err_code visit(struct scan *scan, const struct kv_item *item)
         scan->saved_count += !code || code == ERR_CONFLICT;
         bool is_refused = code == ERR_BUSY || code == ERR_NO_SPACE || code == ERR_TOO_BIG;
         if (is_refused)
-            print_file(item->key, "cannot be saved again: ", scan->err->text);
+            print_file(scan, item->key, "cannot be saved again: ", scan->err->text);
         if (is_refused || code == ERR_CONFLICT)
             code = ERR_OK;
     }
@@ -350,11 +352,30 @@ static enum err_code scan_prefix(struct scan *scan, struct bytes prefix)
     enum err_code code = ERR_OK;
     buf_append(&next, prefix.size ? prefix : BYTES_LITERAL("\0"));
     kv_prefix_end(&end, prefix);
-    scan->found_count = scan->saved_count = 0;
     while (!code && next.size)
         code = scan_page(scan, &next, buf_bytes(&end));
     buf_release(&next);
     buf_release(&end);
+    return code;
+}
+
+static enum err_code scan_scopes(struct scan *scan)
+{
+    struct buf key = {0};
+    enum err_code code = ERR_OK;
+    scan->found_count = scan->saved_count = 0;
+    for (size_t i = 0; i < scan->scrub->scope_count && !code; i++) {
+        const struct history_scope *scope = &scan->scrub->scopes[i];
+        buf_assign(&key, scope->key);
+        if (key.size)
+            code = scan_page(scan, &key, BYTES_EMPTY);
+        buf_assign(&key, scope->key);
+        if (scope->kind == HISTORY_TREE)
+            buf_append_u8(&key, '/');
+        if (!code)
+            code = scan_prefix(scan, buf_bytes(&key));
+    }
+    buf_release(&key);
     return code;
 }
 
@@ -369,14 +390,14 @@ static enum err_code advance(struct scan *scan)
     return code;
 }
 
-enum err_code repack_files(struct client *client, bool may_save, kv_rev *revision,
+enum err_code repack_files(const struct scrub *scrub, bool may_save, kv_rev *revision,
                            size_t *ret_count, struct err *err)
 {
-    struct scan scan = {.client = client, .err = err, .revision = *revision};
-    enum err_code code = ERR_OK;
+    struct scan scan = {.scrub = scrub, .client = scrub->client, .err = err, .revision = *revision};
+    enum err_code code = scan.revision ? ERR_OK : advance(&scan);
     bool is_clean = false;
     for (int round = 0; may_save && round < ROUNDS && !code; round++) {
-        code = scan_prefix(&scan, BYTES_EMPTY);
+        code = scan_scopes(&scan);
         is_clean = scan.found_count == 0;
         may_save = scan.saved_count > 0;
         if (!code && may_save)
@@ -384,12 +405,20 @@ enum err_code repack_files(struct client *client, bool may_save, kv_rev *revisio
     }
     scan.action = SCAN_NAME;
     if (!code && !is_clean)
-        code = scan_prefix(&scan, BYTES_EMPTY);
+        code = scan_scopes(&scan);
     *ret_count = scan.found_count;
     *revision = scan.revision;
-    scan.action = SCAN_COUNT;
-    if (!code)
-        code = scan_prefix(&scan, BYTES_LITERAL(PIN_COPIES));
+    return code;
+}
+
+enum err_code repack_count_pinned(const struct scrub *scrub, kv_rev revision, struct err *err)
+{
+    struct scan scan = {.scrub = scrub,
+                        .client = scrub->client,
+                        .err = err,
+                        .revision = revision,
+                        .action = SCAN_COUNT};
+    enum err_code code = scan_prefix(&scan, BYTES_LITERAL(PIN_COPIES));
     if (!code && scan.found_count)
         fprintf(stderr,
                 "concordfs compact: %zu large files in pins keep bytes that were overwritten or "

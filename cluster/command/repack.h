@@ -8,12 +8,15 @@
 #ifndef CLUSTER_COMMAND_REPACK_H
 #define CLUSTER_COMMAND_REPACK_H
 
-#include "cluster/client/client.h"
+#include "cluster/command/scrub.h"
 
-/* Finds the files that keep unused bytes at *revision. With may_save it repacks them, and advances
- * *revision past that. It names the files that remain on standard error, and counts them in
- * *ret_count. Pins are only mentioned. Errors: those of client_call. */
-enum err_code repack_files(struct client *client, bool may_save, kv_rev *revision,
+/* Finds the files in the scrub's scopes that keep unused bytes at *revision (0: the newest). With
+ * may_save it repacks them, and advances *revision past that. It names the files that remain on
+ * standard error, and counts them in *ret_count. Errors: those of client_call. */
+enum err_code repack_files(const struct scrub *scrub, bool may_save, kv_rev *revision,
                            size_t *ret_count, struct err *err) MUST_USE;
+/* Says on standard error how many such files are in pins, if any. */
+enum err_code repack_count_pinned(const struct scrub *scrub, kv_rev revision,
+                                  struct err *err) MUST_USE;
 
 #endif

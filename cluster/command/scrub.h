@@ -1,15 +1,41 @@
-/* concordfs compact --scrub: a compaction that also erases the deleted history from the disks, as
- * after a secret was saved by mistake. The command warns, asks, requests the scrub, and waits for
+/* Scrubs erase from the disks what a compaction or an erasure has deleted, as after a secret was
+ * saved by mistake. "compact --scrub" and "erase" warn, ask, request the scrub, and wait for
  * members and hosts. */
 #ifndef CLUSTER_COMMAND_SCRUB_H
 #define CLUSTER_COMMAND_SCRUB_H
 
 #include "cluster/client/client.h"
 
-/* Scrubs up to when (revision_argument.h). With is_sure, it does not ask. Prints its errors, and
- * returns an exit status: CMD_OK only if every member has finished, no file keeps overwritten bytes
- * (repack.h), and no key keeps the output of a command (scrub_output.h). Client mounts that have
- * not finished are only named (scrub_hosts.h). */
+struct scrub {
+    struct client *client;
+    const char *command;
+    const char *retry; /* the advice for what was left, such as "repeat this command" */
+    const struct history_scope *scopes; /* the files that it is about */
+    size_t scope_count;
+    /* What scrub_prepare has found: */
+    size_t unpacked_count; /* files that keep overwritten bytes (repack.h) */
+    bool keeps_output;     /* a key keeps the output of a command (scrub_output.h) */
+};
+
+/* concordfs compact --scrub: scrubs up to when (revision_argument.h). With is_sure, it does not
+ * ask. Prints its errors, and returns the exit status of scrub_finish. */
 int scrub_run(struct client *client, const char *when, bool is_sure);
+
+/* ---- the steps; they print to standard error ---- */
+
+void scrub_print_pins(const char *title, const struct history_pin *pins, size_t count);
+/* Names the copies that no scrub reaches, and unless is_sure, asks question. INVALID: the answer is
+ * not yes, or there is no terminal. */
+enum err_code scrub_confirm(const char *question, bool is_sure, struct err *err) MUST_USE;
+/* Finds old content in the keys that are current at *revision. With may_save it saves them again
+ * without it, and advances *revision past that. Errors: those of client_call. */
+enum err_code scrub_prepare(struct scrub *scrub, bool may_save, kv_rev *revision,
+                            struct err *err) MUST_USE;
+/* Requests the scrub, with a compaction at revision unless that is 0. Errors: those of client_call. */
+enum err_code scrub_request(struct scrub *scrub, kv_rev revision, struct err *err) MUST_USE;
+/* Waits for a scrub of what revision has superseded, and prints done if the members have finished.
+ * Returns CMD_OK only then, and if scrub_prepare has left nothing. Client mounts that have not
+ * finished are only named (scrub_hosts.h). */
+int scrub_finish(struct scrub *scrub, kv_rev revision, const char *done);
 
 #endif

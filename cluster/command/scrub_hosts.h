@@ -7,6 +7,7 @@
 
 /* revision: of the scrub. begun_ms: when it was requested, by deadline_now_ms. Prints its result
  * and its errors. The exit status does not depend on it: each host cleans itself when it can. */
-void scrub_hosts_wait(struct client *client, kv_rev revision, int64_t begun_ms);
+void scrub_hosts_wait(struct client *client, const char *command, kv_rev revision,
+                      int64_t begun_ms);
 
 #endif

@@ -10,6 +10,7 @@
 #define NOTED_KEY KV_PIN_PREFIX "scrub"
 
 struct findings {
+    const struct scrub *scrub;
     struct buf records; /* of struct kv_item, whose values have the output removed */
     bool has_note;
     struct arena arena;
@@ -28,12 +29,23 @@ static bool has_output(const struct findings *found)
 
 /* ---- reading ---- */
 
+static bool overlaps(const struct scrub *scrub, struct bytes directory)
+{
+    struct history_scope folder = history_scope_of_directory(directory);
+    for (size_t i = 0; i < scrub->scope_count; i++)
+        if (history_scope_contains(&folder, scrub->scopes[i].key) ||
+            history_scope_contains(&scrub->scopes[i], folder.key))
+            return true;
+    return false;
+}
+
 static enum err_code visit_record(void *context, const struct kv_item *item)
 {
     struct findings *found = context;
     struct rollout_record record;
     struct buf value = {0};
     if (!bytes_starts_with(item->key, BYTES_LITERAL(ROLLOUT_RECORD_PREFIX)) ||
+        !overlaps(found->scrub, bytes_skip(item->key, sizeof ROLLOUT_RECORD_PREFIX - 1)) ||
         !rollout_record_decode(item->value, &record) || !rollout_record_cut_output(&record))
         return ERR_OK;
     rollout_record_encode(&record, &value);
@@ -70,10 +82,11 @@ static enum err_code search(struct client *client, kv_rev revision, struct findi
     return code ? code : client_range(client, &note, &header, err);
 }
 
-enum err_code scrub_output_find(struct client *client, kv_rev revision, bool *ret, struct err *err)
+enum err_code scrub_output_find(const struct scrub *scrub, kv_rev revision, bool *ret,
+                                struct err *err)
 {
-    struct findings found = {0};
-    enum err_code code = search(client, revision, &found, err);
+    struct findings found = {.scrub = scrub};
+    enum err_code code = search(scrub->client, revision, &found, err);
     if (!code)
         *ret = has_output(&found);
     findings_release(&found);
@@ -120,16 +133,16 @@ static enum err_code replace(struct client *client, const struct findings *found
     return code || !found->has_note ? code : replace_note(client, revision, err);
 }
 
-enum err_code scrub_output_remove(struct client *client, kv_rev *revision, struct err *err)
+enum err_code scrub_output_remove(const struct scrub *scrub, kv_rev *revision, struct err *err)
 {
     enum err_code code = ERR_OK;
     bool is_clean = false;
     for (int round = 0; round < ROUNDS && !code && !is_clean; round++) {
-        struct findings found = {0};
-        code = search(client, *revision, &found, err);
+        struct findings found = {.scrub = scrub};
+        code = search(scrub->client, *revision, &found, err);
         is_clean = !has_output(&found);
         if (!code)
-            code = replace(client, &found, revision, err);
+            code = replace(scrub->client, &found, revision, err);
         findings_release(&found);
     }
     return code == ERR_NO_SPACE ? ERR_OK : code; /* the scrub frees space for the next attempt */

@@ -191,7 +191,9 @@ static int64_t next_wake_ns(const void *part)
     const struct flow *flow = part;
     int64_t writer_ns = logwriter_next_wake_ns(flow->writer), proof_ns = next_proof_ns(flow);
     int64_t next_ns = flow->hold_commit ? INT64_MAX : proof_ns < writer_ns ? proof_ns : writer_ns;
-    int64_t consent_ns = flow->applier->awaits_consent ? common_now(flow->common) + APPLY_CONSENT_REPEAT_NS : INT64_MAX;
+    int64_t consent_ns = flow->applier->awaits_consent
+                             ? common_now(flow->common) + APPLY_CONSENT_REPEAT_NS
+                             : INT64_MAX;
     return consent_ns < next_ns ? consent_ns : next_ns;
 }
 
@@ -199,7 +201,8 @@ static int64_t next_wake_ns(const void *part)
 
 bool flow_is_done(const struct flow *flow)
 {
-    bool applies = !applier_is_stalled(flow->applier) && may_apply(flow) && !flow->applier->awaits_consent;
+    bool applies =
+        !applier_is_stalled(flow->applier) && may_apply(flow) && !flow->applier->awaits_consent;
     bool flushes = !flow->writer->installing && !logwriter_is_stuck(flow->writer);
     return !proposer_is_waited_for(flow->proposer) && !(flow->writer->must_flush && flushes) &&
            (applier_is_idle(flow->applier) || !applies);

@@ -170,7 +170,8 @@ static enum err_code check_content(const struct history_source *source,
 {
     const struct tree_pair *pair = &step->pair;
     bool keeps_value = step->is_in_place && !(pair->aspects & HISTORY_CONTENT), is_lost = false;
-    enum err_code code = step->has_data || keeps_value ? ERR_OK : is_erased(source, &pair->after, &is_lost);
+    enum err_code code =
+        step->has_data || keeps_value ? ERR_OK : is_erased(source, &pair->after, &is_lost);
     if (code || !is_lost)
         return code;
     return err_set(source->err, ERR_COMPACTED, "the old content of \"%.*s\" was erased",
@@ -248,7 +249,8 @@ static bool gather(struct tree_visitor *visitor, const struct tree_pair *visited
     bool is_leased =
         change->skips_leases && change->action != HISTORY_PIN && tree_pair_has_lease(&pair);
     bool is_lost = false;
-    if (change->skips_erased && pair.aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT) &&
+    if (change->skips_erased &&
+        pair.aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT) &&
         (gatherer->code = is_erased(gatherer->source, &pair.after, &is_lost)))
         return false;
     if (!is_leased && !is_lost)
@@ -473,7 +475,8 @@ static enum err_code add_piece_bytes(const struct history_source *source,
         code = large_list(source->view, &after->value, &arena, &list, source->err);
     *sum += (list.size / PIECE_EXTENT_SIZE_MIN + 1) * PIECE_KEY_SIZE;
     arena_release(&arena);
-    return code == ERR_COMPACTED ? ERR_OK : code; /* check_content has found that it is not needed */
+    return code == ERR_COMPACTED ? ERR_OK
+                                 : code; /* check_content has found that it is not needed */
 }
 
 enum err_code plan_check_bytes(const struct history_source *source, uint64_t bytes)

@@ -1,6 +1,7 @@
 #include "mvcc/history/query.h"
 
 #include "mvcc/history/effect.h"
+#include "mvcc/history/erasure_plan.h"
 #include "mvcc/history/events.h"
 #include "mvcc/history/feed.h"
 #include "mvcc/history/folder.h"
@@ -287,6 +288,7 @@ enum err_code history_query_run(const struct history_source *source,
     case HISTORY_EFFECTS:
         return runs_read(source, query, ret);
     case HISTORY_ERASE_PLAN:
+        return erasure_plan_run(source, query, ret);
     case HISTORY_PINS:
         break;
     }

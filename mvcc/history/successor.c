@@ -87,19 +87,18 @@ static enum err_code try_changes(struct search *search, kv_rev revision)
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-/* The file has life's key at the revision own_at. Finds another name of it at other_at, which is
- * the next or the previous revision. *ret is empty if there is none, or history does not tell. */
-static enum err_code find_other_name(const struct history_source *source, const struct life *life,
-                                     kv_rev own_at, kv_rev other_at, struct bytes *ret)
+enum err_code successor_find_other_name(const struct history_source *source, struct bytes key,
+                                        enum kv_life kind, kv_rev own_at, kv_rev other_at,
+                                        struct bytes *ret)
 {
     struct history_point change = {.revision = own_at > other_at ? own_at : other_at};
-    struct search search = {source, life->key, life->kind == KV_LIFE_DIRECTORY, other_at, 0, {0}};
+    struct search search = {source, key, kind == KV_LIFE_DIRECTORY, other_at, 0, {0}};
     struct tree_side own;
     struct note note;
     *ret = BYTES_EMPTY;
     if (change.revision <= source->floor || change.revision > source->newest || other_at < 1)
         return ERR_OK;
-    enum err_code code = tree_side_at(source, life->key, own_at, search.is_directory, &own);
+    enum err_code code = tree_side_at(source, key, own_at, search.is_directory, &own);
     if (!code)
         code = history_read_note(source, &change);
     if (code || !own.state.exists)
@@ -129,7 +128,8 @@ static enum err_code find_end(const struct history_source *source, struct life *
 static enum err_code find_next_name(const struct history_source *source, const struct life *life,
                                     struct bytes *ret)
 {
-    return find_other_name(source, life, life->last, life->last + 1, ret);
+    return successor_find_other_name(source, life->key, life->kind, life->last, life->last + 1,
+                                     ret);
 }
 
 /* ---- the three kinds of successors ---- */
@@ -166,7 +166,7 @@ static enum err_code find_replacement(const struct history_source *source, const
     enum err_code code = find_end(source, &newest, 0);
     if (code || newest.last == source->newest)
         return code;
-    code = find_other_name(source, life, first, first - 1, &former.key);
+    code = successor_find_other_name(source, life->key, life->kind, first, first - 1, &former.key);
     if (code || !former.key.size)
         return code;
     code = find_end(source, &former, 0);

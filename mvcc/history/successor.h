@@ -19,4 +19,10 @@
 enum err_code successor_find(const struct history_source *source, const struct kv_lookup *lookup,
                              struct kv_name *name) MUST_USE;
 
+/* The file or folder has key at the revision own_at. Finds another name of it at other_at, which is
+ * the next or the previous revision. *ret is empty if there is none, or history does not tell. */
+enum err_code successor_find_other_name(const struct history_source *source, struct bytes key,
+                                        enum kv_life kind, kv_rev own_at, kv_rev other_at,
+                                        struct bytes *ret) MUST_USE;
+
 #endif

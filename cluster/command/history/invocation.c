@@ -245,7 +245,8 @@ int invocation_fail(struct invocation *invocation, enum err_code code, const str
                 "%s; if \"concordfs status\" shows that the quota is full, raise it with "
                 "\"concordfs config set quota SIZE\"",
                 err->text[0] ? err->text : err_text(code));
-    bool is_compacted = code == ERR_COMPACTED && !strstr(err->text, "pin");
+    bool is_compacted =
+        code == ERR_COMPACTED && !strstr(err->text, "pin") && !strstr(err->text, "erased");
     if ((!is_compacted && code != ERR_FUTURE) ||
         client_query_history(&invocation->client, &query, &result, &ignored) != ERR_OK)
         return cmd_fail_reading(invocation->command, code, &explained);

@@ -26,5 +26,5 @@ libcluster_a_SOURCES += \
 	cluster/command/history/undo_notices.c cluster/command/history/undo_notices.h \
 	cluster/command/history/path_slips.c cluster/command/history/path_slips.h \
 	cluster/command/history/commands.h cluster/command/history/cmd_diff.c cluster/command/history/cmd_log.c cluster/command/history/cmd_pin.c \
-	cluster/command/history/cmd_restore.c cluster/command/history/cmd_revision.c
+	cluster/command/history/cmd_erase.c cluster/command/history/cmd_restore.c cluster/command/history/cmd_revision.c
 EXTRA_DIST += cluster/command/history/README.md

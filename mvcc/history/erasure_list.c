@@ -1,0 +1,321 @@
+#include "mvcc/history/erasure_list.h"
+
+#include <stdlib.h>
+
+#include "mvcc/index/large.h"
+#include "mvcc/index/names_internal.h"
+#include "mvcc/index/pinned.h"
+#include "proto/base/limits.h"
+#include "proto/rollout.h"
+
+/* Of the versions, and of the items. A plan must fit into one response. */
+#define PLAN_PART_BYTES (SOCKET_RESPONSE_SIZE_MAX / 3)
+#define ITEM_BYTES 32 /* without its keys */
+
+struct listed_version {
+    const struct loaded_key *key;
+    const struct life_version *version;
+    struct loaded_key *payer;
+};
+
+void erasure_list_release(struct erasure_list *list)
+{
+    lives_release(&list->lives);
+    buf_release(&list->versions);
+    buf_release(&list->pieces);
+    buf_release(&list->remarks);
+}
+
+size_t erasure_list_size(const struct erasure_list *list)
+{
+    return list->versions.size / sizeof(struct listed_version) +
+           list->pieces.size / sizeof(struct loaded_key *);
+}
+
+void erasure_list_remark(struct erasure_list *list, enum erasure_kind kind, struct bytes key,
+                         struct bytes other)
+{
+    struct arena *arena = &list->lives.arena;
+    struct erasure_item item = {
+        .kind = kind, .key = arena_copy(arena, key), .other = arena_copy(arena, other)};
+    buf_append(&list->remarks, bytes_of(&item, sizeof item));
+}
+
+/* ---- pieces ---- */
+
+static void want_piece(struct erasure_list *list, struct loaded_key *piece,
+                       struct loaded_key *payer)
+{
+    if (piece->payer)
+        return;
+    piece->payer = payer;
+    buf_append(&list->pieces, bytes_of((const void *)&piece, sizeof(struct loaded_key *)));
+}
+
+/* Without a payer, the piece is spared. */
+static enum err_code mark_piece(struct erasure_list *list, uint64_t id, bool is_base,
+                                struct loaded_key *payer, struct arena *arena)
+{
+    struct loaded_key *piece;
+    enum err_code code = id ? lives_load(&list->lives, piece_key(id, arena), &piece) : ERR_OK;
+    if (code || !id)
+        return code;
+    piece->is_base |= is_base;
+    piece->is_spared |= !payer;
+    if (payer)
+        want_piece(list, piece, payer);
+    return ERR_OK;
+}
+
+/* A list whose base is erased had its other pieces erased before. */
+static enum err_code mark_pieces(struct erasure_list *list, const struct life_version *version,
+                                 struct loaded_key *payer)
+{
+    const struct history_source *source = list->lives.source;
+    struct head head = {
+        .mod = version->mod, .place = version->place, .list_size = version->stored_size};
+    struct arena arena = {0};
+    struct large_list found;
+    struct piece_extent extent;
+    if (!version->is_list || version->is_erased)
+        return ERR_OK;
+    enum err_code code = large_list_read(source->view, &head, &arena, &found, source->err);
+    if (!code)
+        code = mark_piece(list, found.base_id, true, payer, &arena);
+    for (struct piece_cursor cursor = {.list = cursor_of(found.list)};
+         !code && piece_cursor_next(&cursor, &extent);)
+        code = mark_piece(list, extent.id, false, payer, &arena);
+    arena_release(&arena);
+    return code == ERR_COMPACTED ? ERR_OK : code;
+}
+
+enum err_code erasure_list_spare(struct erasure_list *list, const struct life_version *version)
+{
+    return mark_pieces(list, version, NULL);
+}
+
+/* The first file that uses a piece puts it again without its lease. */
+void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piece)
+{
+    if (piece->count == 1 && piece->lives[0].versions[0].has_lease && !lives_have_current(piece))
+        want_piece(list, piece, &list->unsaved);
+}
+
+/* ---- versions ---- */
+
+enum err_code erasure_list_add(struct erasure_list *list, struct loaded_key *key,
+                               const struct life_version *version, struct loaded_key *payer)
+{
+    struct listed_version listed = {key, version, payer};
+    if (!version->ended || version->is_erased || !version->stored_size)
+        return ERR_OK;
+    buf_append(&list->versions, bytes_of(&listed, sizeof listed));
+    payer->version_count += key == payer;
+    return mark_pieces(list, version, payer);
+}
+
+enum err_code erasure_list_add_life(struct erasure_list *list, const struct key_life *life)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < life->count && !code; i++)
+        code = erasure_list_add(list, life->key, &life->versions[i], life->key);
+    return code;
+}
+
+static enum err_code add_key(struct erasure_list *list, struct loaded_key *key,
+                             struct loaded_key *payer)
+{
+    enum err_code code = ERR_OK;
+    for (const struct key_life *life = key->lives; life < key->lives + key->count; life++)
+        for (size_t i = 0; i < life->count && !code; i++)
+            code = erasure_list_add(list, key, &life->versions[i], payer);
+    return code;
+}
+
+/* ---- released pins ---- */
+
+/* The cursor stands in the pin whose keys begin with space. */
+static enum err_code add_copies_of_pin(struct erasure_list *list, struct key_cursor *cursor,
+                                       struct bytes space, const struct key_interval *intervals,
+                                       size_t count, struct arena *arena)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; !code && i < count && bytes_starts_with(buf_bytes(&cursor->key), space);) {
+        struct bytes copied = bytes_skip(buf_bytes(&cursor->key), space.size);
+        struct loaded_key *copy, *payer;
+        if (intervals[i].end.size && bytes_compare(copied, intervals[i].end) >= 0)
+            i++;
+        else if (bytes_compare(copied, intervals[i].first) < 0)
+            code = key_cursor_seek(cursor, name_joined(arena, space, intervals[i].first));
+        else if (!(code = lives_load(&list->lives, copied, &payer)) &&
+                 !(code = key_cursor_load(cursor, &copy)))
+            code = add_key(list, copy, payer);
+    }
+    return code;
+}
+
+/* The copies of a pin that still exists are current, and so are not added. Its marker tells that
+ * without reading them. */
+enum err_code erasure_list_add_copies(struct erasure_list *list,
+                                      const struct key_interval *intervals, size_t count)
+{
+    struct key_cursor cursor = {.lives = &list->lives};
+    struct arena arena = {0};
+    enum err_code code = key_cursor_seek(&cursor, BYTES_LITERAL(PIN_DATA_PREFIX));
+    while (!code && pin_is_copy(buf_bytes(&cursor.key))) {
+        struct loaded_key *marker;
+        arena_clear(&arena);
+        if ((code = key_cursor_load(&cursor, &marker)) || marker->key.size != PIN_SPACE_SIZE - 1)
+            continue;
+        if (marker->count && !lives_have_current(marker))
+            code = add_copies_of_pin(list, &cursor,
+                                     name_joined(&arena, marker->key, BYTES_LITERAL("/")),
+                                     intervals, count, &arena);
+        if (!code) /* "0" is the character after "/" */
+            code = key_cursor_seek(&cursor, name_joined(&arena, marker->key, BYTES_LITERAL("0")));
+    }
+    arena_release(&arena);
+    key_cursor_release(&cursor);
+    return code;
+}
+
+/* ---- the plan ---- */
+
+static enum err_code add_pieces(struct erasure_list *list, bool are_bases)
+{
+    struct loaded_key *const *pieces = (struct loaded_key *const *)(void *)list->pieces.data;
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < list->pieces.size / sizeof(struct loaded_key *) && !code; i++)
+        if (pieces[i]->is_base == are_bases && !pieces[i]->is_spared &&
+            !lives_have_current(pieces[i]))
+            code = add_key(list, pieces[i], pieces[i]->payer);
+    return code;
+}
+
+/* Puts the pieces before the files, and among them the lists last (erasure_plan.versions). */
+static enum err_code prepend_pieces(struct erasure_list *list)
+{
+    struct buf files = list->versions;
+    list->versions = (struct buf){0};
+    enum err_code code = add_pieces(list, false);
+    if (!code)
+        code = add_pieces(list, true);
+    buf_append(&list->versions, buf_bytes(&files));
+    buf_release(&files);
+    return code;
+}
+
+/* Of the versions with one value, the newest comes first: it has the name that users know. */
+static int by_place(const void *left, const void *right)
+{
+    const struct listed_version *a = left, *b = right;
+    int order = revision_compare(a->version->place, b->version->place);
+    return order ? order : revision_compare(b->version->mod, a->version->mod);
+}
+
+/* A value is freed if all its owners are listed. It reorders the versions. */
+static enum err_code count_bytes(const struct history_source *source, struct listed_version *listed,
+                                 size_t count)
+{
+    enum err_code code = ERR_OK;
+    if (count)
+        qsort(listed, count, sizeof *listed, by_place);
+    for (size_t first = 0, end = 0; first < count && !code; first = end) {
+        const struct life_version *version = listed[first].version;
+        uint64_t owners = 1;
+        while (end < count && revision_compare(listed[end].version->place, version->place) == 0)
+            end++;
+        if (!version->is_inline)
+            code = index_owners_in(source->view, version->place, &owners, source->err);
+        if (owners == end - first)
+            listed[first].payer->bytes += version->stored_size;
+    }
+    return code;
+}
+
+/* Returns false if not all versions fit. */
+static bool encode_versions(const struct listed_version *listed, size_t count, struct arena *arena,
+                            struct erasure_plan *ret)
+{
+    struct buf encoded = {0};
+    size_t i = 0;
+    for (; i < count && encoded.size < PLAN_PART_BYTES; i++) {
+        const struct life_version *version = listed[i].version;
+        erasure_list_append(
+            &encoded, i ? listed[i - 1].key->key : BYTES_EMPTY,
+            &(struct erasure_version){listed[i].key->key, version->mod.main, version->mod.sub});
+        ret->revision = version->ended > ret->revision ? version->ended : ret->revision;
+    }
+    ret->versions = arena_copy(arena, buf_bytes(&encoded));
+    buf_release(&encoded);
+    return i == count;
+}
+
+static void append_item(struct buf *items, const struct loaded_key *payer)
+{
+    struct bytes records = BYTES_LITERAL(ROLLOUT_RECORD_PREFIX);
+    struct erasure_item item = {.kind = payer->key.size ? ERASURE_FILE : ERASURE_UNSAVED,
+                                .key = payer->key,
+                                .version_count = payer->version_count,
+                                .bytes = payer->bytes};
+    if (bytes_starts_with(item.key, records)) {
+        item.kind = ERASURE_OUTPUT;
+        item.key = history_scope_of_directory(bytes_skip(item.key, records.size)).key;
+    }
+    if (item.version_count || item.bytes)
+        buf_append(items, bytes_of(&item, sizeof item));
+}
+
+static int by_rank(const void *left, const void *right)
+{
+    const struct erasure_item *a = left, *b = right;
+    int order = (b->kind >= ERASURE_MOVED) - (a->kind >= ERASURE_MOVED);
+    order = order ? order : (b->bytes > a->bytes) - (b->bytes < a->bytes);
+    order = order ? order : bytes_compare(a->key, b->key);
+    return order ? order : bytes_compare(a->other, b->other);
+}
+
+static void make_items(struct erasure_list *list, struct arena *arena, struct erasure_plan *ret)
+{
+    struct buf *all = &list->remarks;
+    append_item(all, &list->unsaved);
+    HASH_TABLE_FOR_EACH(link, &list->lives.keys)
+        append_item(all, container_of(link, struct loaded_key, link));
+    struct erasure_item *from = (void *)all->data, rest = {.kind = ERASURE_FILE};
+    size_t count = all->size / sizeof *from, bytes = 0;
+    struct erasure_item *items = ARENA_NEW_ARRAY(arena, struct erasure_item, count);
+    if (count)
+        qsort(from, count, sizeof *from, by_rank);
+    for (size_t i = 0; i < count; i++) {
+        bytes += ITEM_BYTES + from[i].key.size + from[i].other.size;
+        if (bytes > PLAN_PART_BYTES) {
+            rest.version_count += from[i].version_count;
+            rest.bytes += from[i].bytes;
+        } else if (!i || by_rank(&from[i - 1], &from[i]) != 0 || from[i].kind < ERASURE_MOVED) {
+            struct erasure_item *item = &items[ret->item_count++];
+            *item = from[i];
+            item->key = arena_copy(arena, item->key);
+            item->other = arena_copy(arena, item->other);
+        }
+    }
+    if (bytes > PLAN_PART_BYTES)
+        items[ret->item_count++] = rest;
+    ret->items = items;
+}
+
+enum err_code erasure_list_finish(struct erasure_list *list, struct erasure_plan *ret,
+                                  bool *ret_more)
+{
+    const struct history_source *source = list->lives.source;
+    enum err_code code = prepend_pieces(list);
+    if (code)
+        return code;
+    struct listed_version *listed = (void *)list->versions.data;
+    size_t count = list->versions.size / sizeof *listed;
+    *ret = (struct erasure_plan){
+        .floor = source->erased_floor > source->floor ? source->erased_floor : source->floor};
+    *ret_more = !encode_versions(listed, count, source->arena, ret);
+    code = count_bytes(source, listed, count);
+    make_items(list, source->arena, ret);
+    return code;
+}

@@ -1,0 +1,49 @@
+/* Collects the versions of an erasure, with all other places that hold their content: the pieces of
+ * large files, and the copies that released pins have left. Its result is a plan (proto/erasure.h).
+ * erasure_plan.h and short_lived.h decide which files go into it.
+ */
+#ifndef MVCC_HISTORY_ERASURE_LIST_H
+#define MVCC_HISTORY_ERASURE_LIST_H
+
+#include "mvcc/history/lives.h"
+#include "proto/erasure.h"
+
+/* Zeroed memory with lives.source is empty. */
+struct erasure_list {
+    struct lives lives;
+    struct buf versions;       /* of struct listed_version */
+    struct buf pieces;         /* of struct loaded_key *: those with a payer */
+    struct buf remarks;        /* of struct erasure_item */
+    struct loaded_key unsaved; /* the payer of pieces that no file has used */
+};
+
+void erasure_list_release(struct erasure_list *list);
+
+/* Adds a version of key if it is superseded, and has content. What that frees counts for payer. */
+enum err_code erasure_list_add(struct erasure_list *list, struct loaded_key *key,
+                               const struct life_version *version,
+                               struct loaded_key *payer) MUST_USE;
+/* The same for all versions of life, for its own key. */
+enum err_code erasure_list_add_life(struct erasure_list *list,
+                                    const struct key_life *life) MUST_USE;
+/* Adds a piece if it is deleted, and no file has ever used it. */
+void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piece);
+/* Keeps the pieces of version, because a file that is not erased has them too. */
+enum err_code erasure_list_spare(struct erasure_list *list,
+                                 const struct life_version *version) MUST_USE;
+/* Adds what released pins have of the keys in intervals, which ascend and do not overlap. */
+enum err_code erasure_list_add_copies(struct erasure_list *list,
+                                      const struct key_interval *intervals, size_t count) MUST_USE;
+/* Adds an item about content that stays. It copies the keys. */
+void erasure_list_remark(struct erasure_list *list, enum erasure_kind kind, struct bytes key,
+                         struct bytes other);
+
+/* Returns the number of versions and pieces so far. */
+size_t erasure_list_size(const struct erasure_list *list);
+/* Makes the plan, in the source's arena. Its items have the remarks first, then the most bytes. A
+ * last ERASURE_FILE without a key stands for those that do not fit. ret_more: so do not all
+ * versions. */
+enum err_code erasure_list_finish(struct erasure_list *list, struct erasure_plan *ret,
+                                  bool *ret_more) MUST_USE;
+
+#endif

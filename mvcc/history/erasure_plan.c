@@ -1,0 +1,542 @@
+/* Each life that is taken goes into a queue. Expanding it follows the file across both ends of that
+ * life, which may take further ones. The records of folders have lives too, so that the files which
+ * were deleted under a folder's earlier name are found. */
+#include "mvcc/history/erasure_plan.h"
+
+#include <stdlib.h>
+
+#include "mvcc/history/erasure_list.h"
+#include "mvcc/history/pins.h"
+#include "mvcc/history/plan.h"
+#include "mvcc/history/successor.h"
+#include "mvcc/index/link_rows.h"
+#include "mvcc/index/names_internal.h"
+#include "mvcc/index/system.h"
+#include "proto/pieces.h"
+#include "proto/rollout.h"
+#include "proto/temp_name.h"
+
+struct search {
+    struct erasure_list list;
+    struct history_source source; /* its arena is cleared for each life */
+    struct arena *arena;          /* lasts for the search */
+    struct plan_paths paths;      /* none: all keys */
+    struct buf queue;             /* of struct key_life *: all that are taken */
+    struct buf intervals;         /* of struct key_interval: the keys of their files */
+};
+
+static bool is_in_paths(const struct search *search, struct bytes key)
+{
+    struct history_scope scope = {HISTORY_TREE, key};
+    while (scope.kind != HISTORY_EVERYTHING &&
+           !plan_paths_contain(&search->paths, scope.key, false))
+        scope = history_parent_of(scope.key);
+    return scope.kind != HISTORY_EVERYTHING || !search->paths.count;
+}
+
+static struct bytes with_suffix(struct arena *arena, struct bytes key, char suffix)
+{
+    return name_joined(arena, key, bytes_of(&suffix, 1));
+}
+
+static struct key_interval interval_of_key(struct arena *arena, struct bytes key)
+{
+    return (struct key_interval){arena_copy(arena, key), with_suffix(arena, key, '\0')};
+}
+
+/* "0" is the character after "/". */
+static struct key_interval interval_below(struct arena *arena, struct bytes key)
+{
+    return (struct key_interval){with_suffix(arena, key, '/'), with_suffix(arena, key, '0')};
+}
+
+static void add_interval(struct search *search, struct key_interval interval)
+{
+    buf_append(&search->intervals, bytes_of(&interval, sizeof interval));
+}
+
+/* ---- taking lives ---- */
+
+static void take(struct search *search, struct key_life *life)
+{
+    if (life->is_taken)
+        return;
+    life->is_taken = true;
+    buf_append(&search->queue, bytes_of((const void *)&life, sizeof(struct key_life *)));
+}
+
+static enum err_code load_name(struct search *search, struct bytes name, enum kv_life kind,
+                               struct loaded_key **ret)
+{
+    enum key_part part = kind == KV_LIFE_DIRECTORY ? PART_DIRECTORY : PART_VALUE;
+    return lives_load(&search->list.lives, part_key(part, name, search->source.arena), ret);
+}
+
+static enum err_code find_successor(struct search *search, const struct key_life *life,
+                                    struct kv_name *ret)
+{
+    enum kv_life kind;
+    struct kv_lookup lookup = kv_lookup_of(life_name(life, &kind));
+    lookup.life = kind;
+    lookup.revision = life->last;
+    *ret =
+        (struct kv_name){.create_revision = life->first, .directory_create_revision = life->first};
+    return successor_find(&search->source, &lookup, ret);
+}
+
+/* Finds where the file of life has ended up. *ret is empty if that is in the paths, or if the file
+ * was deleted here. It is also empty if the file was only moved aside; that life is then taken. */
+static enum err_code find_destination(struct search *search, const struct key_life *life,
+                                      struct bytes *ret)
+{
+    enum kv_life kind;
+    struct bytes name = life_name(life, &kind), next;
+    struct kv_name moved, replaced;
+    struct loaded_key *key;
+    *ret = BYTES_EMPTY;
+    enum err_code code = life_find_next_name(&search->source, life, &next);
+    if (code || !next.size || is_in_paths(search, next))
+        return code;
+    code = find_successor(search, life, &moved);
+    if (code || !moved.successor_revision || is_in_paths(search, moved.successor) ||
+        (code = load_name(search, moved.successor, kind, &key)))
+        return code;
+    struct key_life *last = lives_find_at(key, moved.successor_revision);
+    *ret = moved.successor;
+    if (!last || life_is_current(last) || (code = find_successor(search, last, &replaced)))
+        return code;
+    if (replaced.successor.size &&
+        (bytes_equal(replaced.successor, name) || is_in_paths(search, replaced.successor))) {
+        take(search, last);
+        *ret = BYTES_EMPTY;
+    }
+    return ERR_OK;
+}
+
+/* Takes the deleted lives of key that began up to the revision until, unless they have moved
+ * elsewhere: a temporary name may serve several files. */
+static enum err_code take_deleted(struct search *search, struct loaded_key *key, kv_rev until)
+{
+    enum err_code code = ERR_OK;
+    for (; !code && key->examined < key->count && key->lives[key->examined].first <= until;
+         key->examined++) {
+        struct key_life *life = &key->lives[key->examined];
+        struct bytes destination;
+        if (life->is_taken || life_is_current(life))
+            continue;
+        code = find_destination(search, life, &destination);
+        if (!code && !destination.size)
+            take(search, life);
+    }
+    return code;
+}
+
+/* Takes the lives in interval: all of them without until, and otherwise as take_deleted. */
+static enum err_code take_interval(struct search *search, struct key_interval interval,
+                                   kv_rev until)
+{
+    struct key_cursor cursor = {.lives = &search->list.lives};
+    enum err_code code = key_cursor_seek(&cursor, interval.first);
+    while (!code && key_cursor_is_before(&cursor, interval.end)) {
+        struct loaded_key *key;
+        code = key_cursor_load(&cursor, &key);
+        if (!code && until)
+            code = take_deleted(search, key, until);
+        for (size_t i = 0; !code && !until && i < key->count; i++)
+            take(search, &key->lives[i]);
+    }
+    key_cursor_release(&cursor);
+    return code;
+}
+
+/* As take_interval, for the files and folders at and below name. */
+static enum err_code take_tree(struct search *search, struct bytes name, kv_rev until)
+{
+    struct arena *arena = search->source.arena;
+    struct bytes folder = part_key(PART_DIRECTORY, name, arena);
+    const struct key_interval intervals[] = {
+        interval_of_key(arena, name), interval_below(arena, name), interval_of_key(arena, folder),
+        interval_below(arena, folder)};
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++)
+        code = take_interval(search, intervals[i], until);
+    return code;
+}
+
+/* ---- backup, swap and temporary files ---- */
+
+/* The swap file of a hidden file gets no second dot. */
+static bool is_named_after(struct bytes name, struct bytes file)
+{
+    struct bytes original = temp_name_original(name);
+    bool is_hidden = name.size && name.data[0] == '.' && file.size && file.data[0] == '.';
+    return original.size && (bytes_equal(original, file) ||
+                             (is_hidden && bytes_equal(original, bytes_skip(file, 1))));
+}
+
+/* Of the keys that still exist, only those with a certain name count: ".app.yaml" is no copy of
+ * "app". */
+static enum err_code take_copy(struct search *search, struct loaded_key *key, kv_rev until)
+{
+    if (!lives_have_current(key))
+        return take_deleted(search, key, until);
+    if (!temp_name_is_swap(key->key) && !temp_name_is_backup(key->key))
+        return ERR_OK;
+    if (key->lives[key->count - 1].first <= until && !is_in_paths(search, key->key))
+        erasure_list_remark(&search->list, ERASURE_COPY, key->key, BYTES_EMPTY);
+    return take_deleted(search, key, until);
+}
+
+static enum err_code take_copies_with(struct search *search, const struct kv_lookup *file,
+                                      struct bytes prefix, kv_rev until)
+{
+    struct key_cursor cursor = {.lives = &search->list.lives};
+    enum err_code code = key_cursor_seek(&cursor, prefix);
+    while (!code && bytes_starts_with(buf_bytes(&cursor.key), prefix)) {
+        struct bytes key = buf_bytes(&cursor.key), name = bytes_skip(key, file->directory.size);
+        const uint8_t *slash = memchr(name.data, '/', name.size);
+        struct loaded_key *loaded;
+        key.size = slash ? (size_t)(slash - key.data) : key.size;
+        if (slash || !is_named_after(name, file->name))
+            code =
+                key_cursor_seek(&cursor, with_suffix(search->source.arena, key, slash ? '0' : 0));
+        else if (!(code = key_cursor_load(&cursor, &loaded)))
+            code = take_copy(search, loaded, until);
+    }
+    key_cursor_release(&cursor);
+    return code;
+}
+
+/* Every name that temp_name_original reduces to that of file begins in one of these ways. */
+static enum err_code take_copies(struct search *search, struct bytes file, kv_rev until)
+{
+    static const char *const forms[][2] = {{"", "~"}, {"", "."}, {".", "."}, {"#", "#"}};
+    struct kv_lookup lookup = kv_lookup_of(file);
+    struct buf prefix = {0};
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < ARRAY_COUNT(forms) && lookup.name.size && !code; i++) {
+        buf_assign(&prefix, lookup.directory);
+        buf_append(&prefix, bytes_of_text(forms[i][0]));
+        buf_append(&prefix, lookup.name);
+        buf_append(&prefix, bytes_of_text(forms[i][1]));
+        code = take_copies_with(search, &lookup, buf_bytes(&prefix), until);
+    }
+    buf_release(&prefix);
+    return code;
+}
+
+/* ---- expanding a life ---- */
+
+static enum err_code take_predecessor(struct search *search, const struct key_life *life)
+{
+    enum kv_life kind;
+    struct bytes previous;
+    struct loaded_key *key;
+    kv_rev until = life->first - 1;
+    (void)life_name(life, &kind);
+    enum err_code code = life_find_previous_name(&search->source, life, &previous);
+    if (code || !previous.size || is_in_paths(search, previous) ||
+        (code = load_name(search, previous, kind, &key)))
+        return code;
+    struct key_life *before = lives_find_at(key, until);
+    if (before && !life_is_current(before))
+        take(search, before);
+    if (kind == KV_LIFE_DIRECTORY)
+        return take_tree(search, previous, until);
+    code = take_deleted(search, key, until);
+    return code ? code : take_copies(search, previous, until);
+}
+
+/* Remarks on the names that a current file has outside the paths. */
+static enum err_code remark_on_links(struct search *search, const struct key_life *life,
+                                     uint64_t file_id, bool *ret_has_any)
+{
+    const struct history_source *source = &search->source;
+    struct bytes *names;
+    uint32_t count = 0;
+    enum err_code code =
+        link_rows_list(source->view, file_id, source->arena, &names, &count, source->err);
+    for (uint32_t i = 0; i < count && !code; i++) {
+        if (is_in_paths(search, names[i]))
+            continue;
+        erasure_list_remark(&search->list, ERASURE_LINKED, life->key->key, names[i]);
+        *ret_has_any = true;
+    }
+    return code;
+}
+
+/* A file that has left the paths keeps its last version, and with hard links all of them. */
+static enum err_code spare_if_outside(struct search *search, const struct key_life *life)
+{
+    struct bytes destination = BYTES_EMPTY;
+    struct tree_side side = {0};
+    bool is_current = life_is_current(life), is_outside = false;
+    enum err_code code = is_current ? ERR_OK : find_destination(search, life, &destination);
+    if (!code && (is_current ? life->count > 1 : destination.size))
+        code = tree_side_at(&search->source, life->key->key, life->last, false, &side);
+    if (!code && destination.size) {
+        erasure_list_remark(&search->list, ERASURE_MOVED, life->key->key, destination);
+        is_outside = true;
+    } else if (!code && tree_side_has_links(&side)) {
+        code = remark_on_links(search, life, side.state.meta.file_id, &is_outside);
+    }
+    size_t count = !is_outside ? 0 : tree_side_has_links(&side) ? life->count : 1;
+    for (size_t i = 0; i < count && !code; i++)
+        code = erasure_list_spare(&search->list, &life->versions[i]);
+    return code;
+}
+
+static enum err_code expand(struct search *search, const struct key_life *life, bool has_outside)
+{
+    enum kv_life kind;
+    struct bytes name = life_name(life, &kind);
+    enum err_code code = has_outside ? take_predecessor(search, life) : ERR_OK;
+    if (code || kind == KV_LIFE_DIRECTORY)
+        return code;
+    if (has_outside && is_in_paths(search, name))
+        code = spare_if_outside(search, life);
+    else if (has_outside)
+        add_interval(search, interval_of_key(search->arena, name));
+    return code ? code : erasure_list_add_life(&search->list, life);
+}
+
+static enum err_code expand_all(struct search *search)
+{
+    bool has_outside = !is_in_paths(search, BYTES_LITERAL("/"));
+    enum err_code code = ERR_OK;
+    for (size_t at = 0; at < search->queue.size && !code; at += sizeof(struct key_life *)) {
+        arena_clear(search->source.arena);
+        code = expand(search, *(struct key_life **)(void *)(search->queue.data + at), has_outside);
+    }
+    return code;
+}
+
+/* ---- the paths ---- */
+
+static enum err_code take_everything(struct search *search)
+{
+    struct bytes system = bytes_of(KV_SYSTEM_PREFIX, sizeof KV_SYSTEM_PREFIX - 2);
+    struct key_interval gap = interval_below(search->arena, system);
+    const struct key_interval intervals[] = {{.end = gap.first}, {.first = gap.end}};
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++) {
+        add_interval(search, intervals[i]);
+        code = take_interval(search, intervals[i], 0);
+    }
+    return code;
+}
+
+static enum err_code take_path(struct search *search, struct bytes path)
+{
+    size_t before = search->queue.size;
+    struct history_scope parent = history_parent_of(path);
+    if (system_is_inside(with_suffix(search->arena, path, '/')))
+        return err_set(search->source.err, ERR_INVALID, "\"%s\" contains no files",
+                       KV_SYSTEM_PREFIX);
+    if (parent.kind != HISTORY_EVERYTHING && is_in_paths(search, parent.key))
+        return ERR_OK;
+    add_interval(search, interval_of_key(search->arena, path));
+    add_interval(search, interval_below(search->arena, path));
+    enum err_code code = take_tree(search, path, 0);
+    if (code || before != search->queue.size || !path.size)
+        return code;
+    return err_set(search->source.err, ERR_NOT_FOUND, "\"%.*s\" has no history", (int)path.size,
+                   (const char *)path.data);
+}
+
+static enum err_code take_paths(struct search *search)
+{
+    const struct plan_paths *paths = &search->paths;
+    enum err_code code = paths->count ? ERR_OK : take_everything(search);
+    for (size_t i = 0; i < paths->count && !code; i++)
+        code = take_path(search, paths->items[i].key);
+    for (size_t i = 0; i < paths->count && !code; i++)
+        code = take_copies(search, paths->items[i].key, search->source.newest);
+    return code;
+}
+
+static int by_first(const void *left, const void *right)
+{
+    return bytes_compare(((const struct key_interval *)left)->first,
+                         ((const struct key_interval *)right)->first);
+}
+
+/* Returns their number, without repetitions. */
+static size_t sort_intervals(struct search *search, struct key_interval **ret)
+{
+    struct key_interval *all = *ret = (void *)search->intervals.data;
+    size_t count = search->intervals.size / sizeof *all, kept = 0;
+    if (count)
+        qsort(all, count, sizeof *all, by_first);
+    for (size_t i = 0; i < count; i++)
+        if (!kept || by_first(&all[kept - 1], &all[i]) != 0)
+            all[kept++] = all[i];
+    return kept;
+}
+
+/* ---- other places ---- */
+
+static enum err_code add_unsaved(struct search *search)
+{
+    struct key_cursor cursor = {.lives = &search->list.lives};
+    struct loaded_key *piece;
+    enum err_code code = key_cursor_seek(&cursor, BYTES_LITERAL(KV_PIECE_PREFIX));
+    while (!code && piece_is_key(buf_bytes(&cursor.key)) &&
+           !(code = key_cursor_load(&cursor, &piece)))
+        erasure_list_add_unsaved(&search->list, piece);
+    key_cursor_release(&cursor);
+    return code;
+}
+
+static enum err_code add_output_of(struct search *search, struct loaded_key *key,
+                                   const struct life_version *version)
+{
+    const struct history_source *source = &search->source;
+    struct rollout_record record;
+    struct head head;
+    struct bytes value;
+    if (!version->ended || version->is_erased)
+        return ERR_OK;
+    arena_clear(source->arena);
+    enum err_code code = index_get_exact(source->view, key->key, version->mod, source->arena, &head,
+                                         &value, source->err);
+    if (code || !rollout_record_decode(value, &record) || !rollout_record_cut_output(&record))
+        return code;
+    return erasure_list_add(&search->list, key, version, key);
+}
+
+static bool overlaps_paths(const struct search *search, struct bytes directory)
+{
+    struct history_scope folder = history_scope_of_directory(directory);
+    for (size_t i = 0; i < search->paths.count; i++)
+        if (history_scope_contains(&folder, search->paths.items[i].key))
+            return true;
+    return is_in_paths(search, folder.key);
+}
+
+static enum err_code add_output(struct search *search)
+{
+    struct bytes prefix = BYTES_LITERAL(ROLLOUT_RECORD_PREFIX);
+    struct key_cursor cursor = {.lives = &search->list.lives};
+    enum err_code code = key_cursor_seek(&cursor, prefix);
+    while (!code && bytes_starts_with(buf_bytes(&cursor.key), prefix)) {
+        struct loaded_key *key;
+        if (!overlaps_paths(search, bytes_skip(buf_bytes(&cursor.key), prefix.size))) {
+            code = key_cursor_seek(&cursor, with_suffix(search->arena, buf_bytes(&cursor.key), 0));
+            continue;
+        }
+        code = key_cursor_load(&cursor, &key);
+        for (size_t life = 0; !code && life < key->count; life++)
+            for (size_t i = 0; !code && i < key->lives[life].count; i++)
+                code = add_output_of(search, key, &key->lives[life].versions[i]);
+    }
+    key_cursor_release(&cursor);
+    return code;
+}
+
+/* Finds out whether pin has other content for key than the current one. */
+static enum err_code compare_copy(struct search *search, kv_rev pin, struct bytes key, bool *ret)
+{
+    const struct history_source *source = &search->source;
+    struct tree_side pinned, current;
+    unsigned aspects = 0;
+    arena_clear(source->arena);
+    enum err_code code = tree_side_at(source, key, pin, false, &pinned);
+    if (!code)
+        code = tree_side_at(source, key, source->newest, false, &current);
+    if (!code)
+        code = compare_sides(source, key, &pinned, key, &current, &aspects);
+    /* Other pieces may have bytes that were overwritten before the pin was made. */
+    bool has_other_pieces = !code && pinned.value.list_size &&
+                            revision_compare(pinned.value.place, current.value.place);
+    *ret = has_other_pieces ||
+           (!code && pinned.state.size && aspects & (HISTORY_EXISTENCE | HISTORY_CONTENT));
+    return code;
+}
+
+static enum err_code has_old_content(struct search *search, const struct history_pin *pin,
+                                     const struct key_interval *interval, bool *ret)
+{
+    struct index_cursor copies;
+    enum err_code code = ERR_OK;
+    index_cursor_init(&copies, search->source.view, interval->first,
+                      interval->end.size ? interval->end : BYTES_LITERAL("\0"), pin->revision);
+    while (!code && !*ret && !(code = index_cursor_next(&copies, search->source.err)) &&
+           copies.found)
+        code = compare_copy(search, pin->revision, index_cursor_key(&copies), ret);
+    index_cursor_release(&copies);
+    return code;
+}
+
+static enum err_code find_pins(struct search *search, const struct history_source *source,
+                               const struct key_interval *intervals, size_t count,
+                               struct history_result *ret)
+{
+    enum err_code code =
+        pins_list(source, &(struct history_scope){.kind = HISTORY_EVERYTHING}, ret);
+    size_t all = ret->count;
+    ret->count = 0;
+    for (const struct history_pin *pin = ret->pins; !code && all--; pin++) {
+        bool is_old = false;
+        for (size_t i = 0; i < count && !is_old && !code; i++)
+            code = has_old_content(search, pin, &intervals[i], &is_old);
+        if (is_old)
+            ret->pins[ret->count++] = *pin;
+    }
+    return code;
+}
+
+/* ---- the whole ---- */
+
+static enum err_code load_paths(const struct history_source *source,
+                                const struct history_query *query, struct plan_paths *ret)
+{
+    if (query->edits.size || query->scope.kind == HISTORY_EVERYTHING)
+        return plan_paths_load(source, query->edits, ret);
+    *ret = (struct plan_paths){ARENA_NEW(source->arena, struct history_edit), 1};
+    ret->items->key = query->scope.key;
+    return ERR_OK;
+}
+
+static enum err_code finish(struct search *search, struct history_result *ret)
+{
+    struct erasure_plan plan;
+    struct buf encoded = {0};
+    enum err_code code = erasure_list_finish(&search->list, &plan, &ret->more);
+    if (!code)
+        erasure_plan_encode(&plan, &encoded);
+    ret->erasure = arena_copy(search->list.lives.source->arena, buf_bytes(&encoded));
+    buf_release(&encoded);
+    return code;
+}
+
+enum err_code erasure_plan_run(const struct history_source *source,
+                               const struct history_query *query, struct history_result *ret)
+{
+    struct arena scratch = {0};
+    struct search search = {.list.lives.source = source, .source = *source};
+    struct key_interval *intervals;
+    search.source.arena = &scratch;
+    search.arena = &search.list.lives.arena;
+    enum err_code code = load_paths(source, query, &search.paths);
+    if (!code)
+        code = take_paths(&search);
+    if (!code)
+        code = expand_all(&search);
+    size_t count = sort_intervals(&search, &intervals);
+    if (!code)
+        code = erasure_list_add_copies(&search.list, intervals, count);
+    if (!code)
+        code = add_unsaved(&search);
+    if (!code)
+        code = add_output(&search);
+    if (!code)
+        code = find_pins(&search, source, intervals, count, ret);
+    if (!code)
+        code = finish(&search, ret);
+    buf_release(&search.queue);
+    buf_release(&search.intervals);
+    erasure_list_release(&search.list);
+    arena_release(&scratch);
+    return code;
+}

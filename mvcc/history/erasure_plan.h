@@ -1,0 +1,26 @@
+/* HISTORY_ERASE_PLAN: chooses the old versions that hold content of the files in some paths.
+ *
+ *     a life is taken if                                        example, for the path conf
+ *     its key is in the paths                                   conf
+ *     it was renamed or linked to a life that is taken          sedXyZ -> conf;  draft -> conf
+ *     it had such a name earlier, and has not moved elsewhere   draft, before its last save
+ *     a taken life was moved aside to it, and it is deleted     conf -> conf~
+ *     it is deleted, and named after one of these               .conf.swp, conf.bak
+ *
+ * These are the versions that the permissions of conf hide (successor.h). The search runs backwards
+ * from the paths, so its cost does not depend on the history of other files.
+ *
+ * A file that was moved or linked out of the paths keeps its content there, and gets a remark.
+ * Pieces that no file has used belong to no path, and are always taken. So are the old records of
+ * rollouts that overlap the paths, if they have the output of a command.
+ */
+#ifndef MVCC_HISTORY_ERASURE_PLAN_H
+#define MVCC_HISTORY_ERASURE_PLAN_H
+
+#include "mvcc/history/source.h"
+
+enum err_code erasure_plan_run(const struct history_source *source,
+                               const struct history_query *query,
+                               struct history_result *ret) MUST_USE;
+
+#endif
