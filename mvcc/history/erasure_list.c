@@ -23,6 +23,7 @@ void erasure_list_release(struct erasure_list *list)
     lives_release(&list->lives);
     buf_release(&list->versions);
     buf_release(&list->pieces);
+    buf_release(&list->intervals);
     buf_release(&list->remarks);
 }
 
@@ -103,42 +104,74 @@ void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piec
 
 /* ---- versions ---- */
 
-enum err_code erasure_list_add(struct erasure_list *list, struct loaded_key *key,
-                               const struct life_version *version, struct loaded_key *payer)
+/* Returns false if version has nothing to erase. */
+static bool add_version(struct erasure_list *list, struct loaded_key *key,
+                        const struct life_version *version, struct loaded_key *payer)
 {
     struct listed_version listed = {key, version, payer};
     if (!version->ended || version->is_erased || !version->stored_size)
-        return ERR_OK;
+        return false;
     buf_append(&list->versions, bytes_of(&listed, sizeof listed));
     payer->version_count += key == payer;
-    return mark_pieces(list, version, payer);
+    return true;
+}
+
+enum err_code erasure_list_add(struct erasure_list *list, struct loaded_key *key,
+                               const struct life_version *version)
+{
+    return add_version(list, key, version, key) ? mark_pieces(list, version, key) : ERR_OK;
 }
 
 enum err_code erasure_list_add_life(struct erasure_list *list, const struct key_life *life)
 {
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < life->count && !code; i++)
-        code = erasure_list_add(list, life->key, &life->versions[i], life->key);
+        code = erasure_list_add(list, life->key, &life->versions[i]);
     return code;
 }
 
 static enum err_code add_key(struct erasure_list *list, struct loaded_key *key,
-                             struct loaded_key *payer)
+                             struct loaded_key *payer, bool with_pieces)
 {
     enum err_code code = ERR_OK;
     for (const struct key_life *life = key->lives; life < key->lives + key->count; life++)
         for (size_t i = 0; i < life->count && !code; i++)
-            code = erasure_list_add(list, key, &life->versions[i], payer);
+            if (add_version(list, key, &life->versions[i], payer) && with_pieces)
+                code = mark_pieces(list, &life->versions[i], payer);
     return code;
 }
 
 /* ---- released pins ---- */
 
+void erasure_list_cover(struct erasure_list *list, struct key_interval interval)
+{
+    buf_append(&list->intervals, bytes_of(&interval, sizeof interval));
+}
+
+static int by_first(const void *left, const void *right)
+{
+    return bytes_compare(((const struct key_interval *)left)->first,
+                         ((const struct key_interval *)right)->first);
+}
+
+/* Also drops repetitions. */
+static void sort_intervals(struct buf *intervals)
+{
+    struct key_interval *all = (void *)intervals->data;
+    size_t count = intervals->size / sizeof *all, kept = 0;
+    qsort(all, count, sizeof *all, by_first);
+    for (size_t i = 0; i < count; i++)
+        if (!kept || by_first(&all[kept - 1], &all[i]) != 0)
+            all[kept++] = all[i];
+    intervals->size = kept * sizeof *all;
+}
+
 /* The cursor stands in the pin whose keys begin with space. */
 static enum err_code add_copies_of_pin(struct erasure_list *list, struct key_cursor *cursor,
-                                       struct bytes space, const struct key_interval *intervals,
-                                       size_t count, struct arena *arena)
+                                       struct bytes space, bool with_pieces, struct arena *arena)
 {
+    const struct key_interval *intervals = (const void *)list->intervals.data;
+    size_t count = list->intervals.size / sizeof *intervals;
     enum err_code code = ERR_OK;
     for (size_t i = 0; !code && i < count && bytes_starts_with(buf_bytes(&cursor->key), space);) {
         struct bytes copied = bytes_skip(buf_bytes(&cursor->key), space.size);
@@ -149,18 +182,20 @@ static enum err_code add_copies_of_pin(struct erasure_list *list, struct key_cur
             code = key_cursor_seek(cursor, name_joined(arena, space, intervals[i].first));
         else if (!(code = lives_load(&list->lives, copied, &payer)) &&
                  !(code = key_cursor_load(cursor, &copy)))
-            code = add_key(list, copy, payer);
+            code = add_key(list, copy, payer, with_pieces);
     }
     return code;
 }
 
 /* The copies of a pin that still exists are current, and so are not added. Its marker tells that
  * without reading them. */
-enum err_code erasure_list_add_copies(struct erasure_list *list,
-                                      const struct key_interval *intervals, size_t count)
+enum err_code erasure_list_add_copies(struct erasure_list *list, bool with_pieces)
 {
     struct key_cursor cursor = {.lives = &list->lives};
     struct arena arena = {0};
+    if (!list->intervals.size)
+        return ERR_OK;
+    sort_intervals(&list->intervals);
     enum err_code code = key_cursor_seek(&cursor, BYTES_LITERAL(PIN_DATA_PREFIX));
     while (!code && pin_is_copy(buf_bytes(&cursor.key))) {
         struct loaded_key *marker;
@@ -170,7 +205,7 @@ enum err_code erasure_list_add_copies(struct erasure_list *list,
         if (marker->count && !lives_have_current(marker))
             code = add_copies_of_pin(list, &cursor,
                                      name_joined(&arena, marker->key, BYTES_LITERAL("/")),
-                                     intervals, count, &arena);
+                                     with_pieces, &arena);
         if (!code) /* "0" is the character after "/" */
             code = key_cursor_seek(&cursor, name_joined(&arena, marker->key, BYTES_LITERAL("0")));
     }
@@ -188,7 +223,7 @@ static enum err_code add_pieces(struct erasure_list *list, bool are_bases)
     for (size_t i = 0; i < list->pieces.size / sizeof(struct loaded_key *) && !code; i++)
         if (pieces[i]->is_base == are_bases && !pieces[i]->is_spared &&
             !lives_have_current(pieces[i]))
-            code = add_key(list, pieces[i], pieces[i]->payer);
+            code = add_key(list, pieces[i], pieces[i]->payer, false);
     return code;
 }
 

@@ -13,17 +13,17 @@ struct erasure_list {
     struct lives lives;
     struct buf versions;       /* of struct listed_version */
     struct buf pieces;         /* of struct loaded_key *: those with a payer */
+    struct buf intervals;      /* of struct key_interval */
     struct buf remarks;        /* of struct erasure_item */
     struct loaded_key unsaved; /* the payer of pieces that no file has used */
 };
 
 void erasure_list_release(struct erasure_list *list);
 
-/* Adds a version of key if it is superseded, and has content. What that frees counts for payer. */
+/* Adds a version of key if it is superseded, and has content. */
 enum err_code erasure_list_add(struct erasure_list *list, struct loaded_key *key,
-                               const struct life_version *version,
-                               struct loaded_key *payer) MUST_USE;
-/* The same for all versions of life, for its own key. */
+                               const struct life_version *version) MUST_USE;
+/* The same for all versions of life. */
 enum err_code erasure_list_add_life(struct erasure_list *list,
                                     const struct key_life *life) MUST_USE;
 /* Adds a piece if it is deleted, and no file has ever used it. */
@@ -31,9 +31,10 @@ void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piec
 /* Keeps the pieces of version, because a file that is not erased has them too. */
 enum err_code erasure_list_spare(struct erasure_list *list,
                                  const struct life_version *version) MUST_USE;
-/* Adds what released pins have of the keys in intervals, which ascend and do not overlap. */
-enum err_code erasure_list_add_copies(struct erasure_list *list,
-                                      const struct key_interval *intervals, size_t count) MUST_USE;
+/* Notes keys of the files, for the next call. Two intervals are equal, or do not overlap. */
+void erasure_list_cover(struct erasure_list *list, struct key_interval interval);
+/* Adds what released pins have of those keys. */
+enum err_code erasure_list_add_copies(struct erasure_list *list, bool with_pieces) MUST_USE;
 /* Adds an item about content that stays. It copies the keys. */
 void erasure_list_remark(struct erasure_list *list, enum erasure_kind kind, struct bytes key,
                          struct bytes other);

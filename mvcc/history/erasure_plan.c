@@ -22,7 +22,6 @@ struct search {
     struct arena *arena;          /* lasts for the search */
     struct plan_paths paths;      /* none: all keys */
     struct buf queue;             /* of struct key_life *: all that are taken */
-    struct buf intervals;         /* of struct key_interval: the keys of their files */
 };
 
 static bool is_in_paths(const struct search *search, struct bytes key)
@@ -39,20 +38,10 @@ static struct bytes with_suffix(struct arena *arena, struct bytes key, char suff
     return name_joined(arena, key, bytes_of(&suffix, 1));
 }
 
-static struct key_interval interval_of_key(struct arena *arena, struct bytes key)
-{
-    return (struct key_interval){arena_copy(arena, key), with_suffix(arena, key, '\0')};
-}
-
 /* "0" is the character after "/". */
 static struct key_interval interval_below(struct arena *arena, struct bytes key)
 {
     return (struct key_interval){with_suffix(arena, key, '/'), with_suffix(arena, key, '0')};
-}
-
-static void add_interval(struct search *search, struct key_interval interval)
-{
-    buf_append(&search->intervals, bytes_of(&interval, sizeof interval));
 }
 
 /* ---- taking lives ---- */
@@ -155,7 +144,7 @@ static enum err_code take_tree(struct search *search, struct bytes name, kv_rev 
     struct arena *arena = search->source.arena;
     struct bytes folder = part_key(PART_DIRECTORY, name, arena);
     const struct key_interval intervals[] = {
-        interval_of_key(arena, name), interval_below(arena, name), interval_of_key(arena, folder),
+        key_interval_of(arena, name), interval_below(arena, name), key_interval_of(arena, folder),
         interval_below(arena, folder)};
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++)
@@ -296,7 +285,7 @@ static enum err_code expand(struct search *search, const struct key_life *life, 
     if (has_outside && is_in_paths(search, name))
         code = spare_if_outside(search, life);
     else if (has_outside)
-        add_interval(search, interval_of_key(search->arena, name));
+        erasure_list_cover(&search->list, key_interval_of(search->arena, name));
     return code ? code : erasure_list_add_life(&search->list, life);
 }
 
@@ -320,7 +309,7 @@ static enum err_code take_everything(struct search *search)
     const struct key_interval intervals[] = {{.end = gap.first}, {.first = gap.end}};
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++) {
-        add_interval(search, intervals[i]);
+        erasure_list_cover(&search->list, intervals[i]);
         code = take_interval(search, intervals[i], 0);
     }
     return code;
@@ -335,8 +324,8 @@ static enum err_code take_path(struct search *search, struct bytes path)
                        KV_SYSTEM_PREFIX);
     if (parent.kind != HISTORY_EVERYTHING && is_in_paths(search, parent.key))
         return ERR_OK;
-    add_interval(search, interval_of_key(search->arena, path));
-    add_interval(search, interval_below(search->arena, path));
+    erasure_list_cover(&search->list, key_interval_of(search->arena, path));
+    erasure_list_cover(&search->list, interval_below(search->arena, path));
     enum err_code code = take_tree(search, path, 0);
     if (code || before != search->queue.size || !path.size)
         return code;
@@ -353,25 +342,6 @@ static enum err_code take_paths(struct search *search)
     for (size_t i = 0; i < paths->count && !code; i++)
         code = take_copies(search, paths->items[i].key, search->source.newest);
     return code;
-}
-
-static int by_first(const void *left, const void *right)
-{
-    return bytes_compare(((const struct key_interval *)left)->first,
-                         ((const struct key_interval *)right)->first);
-}
-
-/* Returns their number, without repetitions. */
-static size_t sort_intervals(struct search *search, struct key_interval **ret)
-{
-    struct key_interval *all = *ret = (void *)search->intervals.data;
-    size_t count = search->intervals.size / sizeof *all, kept = 0;
-    if (count)
-        qsort(all, count, sizeof *all, by_first);
-    for (size_t i = 0; i < count; i++)
-        if (!kept || by_first(&all[kept - 1], &all[i]) != 0)
-            all[kept++] = all[i];
-    return kept;
 }
 
 /* ---- other places ---- */
@@ -402,7 +372,7 @@ static enum err_code add_output_of(struct search *search, struct loaded_key *key
                                          &value, source->err);
     if (code || !rollout_record_decode(value, &record) || !rollout_record_cut_output(&record))
         return code;
-    return erasure_list_add(&search->list, key, version, key);
+    return erasure_list_add(&search->list, key, version);
 }
 
 static bool overlaps_paths(const struct search *search, struct bytes directory)
@@ -469,9 +439,10 @@ static enum err_code has_old_content(struct search *search, const struct history
 }
 
 static enum err_code find_pins(struct search *search, const struct history_source *source,
-                               const struct key_interval *intervals, size_t count,
                                struct history_result *ret)
 {
+    const struct key_interval *intervals = (const void *)search->list.intervals.data;
+    size_t count = search->list.intervals.size / sizeof *intervals;
     enum err_code code =
         pins_list(source, &(struct history_scope){.kind = HISTORY_EVERYTHING}, ret);
     size_t all = ret->count;
@@ -515,7 +486,6 @@ enum err_code erasure_plan_run(const struct history_source *source,
 {
     struct arena scratch = {0};
     struct search search = {.list.lives.source = source, .source = *source};
-    struct key_interval *intervals;
     search.source.arena = &scratch;
     search.arena = &search.list.lives.arena;
     enum err_code code = load_paths(source, query, &search.paths);
@@ -523,19 +493,17 @@ enum err_code erasure_plan_run(const struct history_source *source,
         code = take_paths(&search);
     if (!code)
         code = expand_all(&search);
-    size_t count = sort_intervals(&search, &intervals);
     if (!code)
-        code = erasure_list_add_copies(&search.list, intervals, count);
+        code = erasure_list_add_copies(&search.list, true);
     if (!code)
         code = add_unsaved(&search);
     if (!code)
         code = add_output(&search);
     if (!code)
-        code = find_pins(&search, source, intervals, count, ret);
+        code = find_pins(&search, source, ret);
     if (!code)
         code = finish(&search, ret);
     buf_release(&search.queue);
-    buf_release(&search.intervals);
     erasure_list_release(&search.list);
     arena_release(&scratch);
     return code;

@@ -3,6 +3,7 @@
 #include "mvcc/history/query.h"
 #include "mvcc/history/successor.h"
 #include "mvcc/index/changes.h"
+#include "mvcc/index/names_internal.h"
 #include "proto/base/hash.h"
 #include "proto/base/limits.h"
 
@@ -110,6 +111,12 @@ enum err_code life_find_next_name(const struct history_source *source, const str
 }
 
 /* ---- walking over keys ---- */
+
+struct key_interval key_interval_of(struct arena *arena, struct bytes key)
+{
+    struct bytes end = name_joined(arena, key, BYTES_LITERAL("\0"));
+    return (struct key_interval){bytes_of(end.data, key.size), end};
+}
 
 /* Reads the row under the iterator. cursor->key is empty after the last one. */
 static enum err_code read_row(struct key_cursor *cursor, struct head *ret)

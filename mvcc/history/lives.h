@@ -73,6 +73,9 @@ struct key_interval {
     struct bytes first, end;
 };
 
+/* Returns the interval that has only key, in arena. */
+struct key_interval key_interval_of(struct arena *arena, struct bytes key);
+
 /* Visits every key that has a version or a tombstone. It moves only forward. Zeroed memory with
  * lives stands before all keys. */
 struct key_cursor {

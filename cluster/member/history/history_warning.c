@@ -5,7 +5,7 @@
 
 #include "mvcc/store/busiest.h"
 
-#define PREFIX_SHOWN_MAX 100
+#define KEY_SHOWN_MAX 100
 
 /* A duration in its largest unit that occurs at least twice, rounded down. */
 struct rough_time {
@@ -22,17 +22,22 @@ static struct rough_time rough_time_of(uint64_t seconds)
     return (struct rough_time){seconds, "s"};
 }
 
+void history_warning_append_key(struct bytes key, struct buf *ret)
+{
+    for (size_t i = 0; i < key.size && i < KEY_SHOWN_MAX; i++)
+        buf_append_u8(ret, iscntrl(key.data[i]) ? '?' : key.data[i]);
+}
+
 /* Sets ret to a clause that names the busiest prefix, if there is one, with a final NUL. */
 static void name_writers(struct store *store, struct buf *ret)
 {
     struct buf prefix = {0};
     store_find_busiest(store, &prefix);
-    size_t size = prefix.size < PREFIX_SHOWN_MAX ? prefix.size : PREFIX_SHOWN_MAX;
-    for (size_t i = 0; i < size; i++)
-        prefix.data[i] = iscntrl(prefix.data[i]) ? '?' : prefix.data[i];
-    if (size)
-        buf_append_format(ret, "; most changes are in \"%.*s\"", (int)size,
-                          (const char *)prefix.data);
+    if (prefix.size) {
+        buf_append(ret, BYTES_LITERAL("; most changes are in \""));
+        history_warning_append_key(buf_bytes(&prefix), ret);
+        buf_append_u8(ret, '"');
+    }
     buf_append_u8(ret, 0);
     buf_release(&prefix);
 }

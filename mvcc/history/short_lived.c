@@ -1,0 +1,217 @@
+#include "mvcc/history/short_lived.h"
+
+#include "mvcc/history/compare.h"
+#include "mvcc/history/erasure_list.h"
+#include "mvcc/index/changes.h"
+#include "mvcc/index/system.h"
+#include "proto/pieces.h"
+
+#define WORK_MAX 4000000 /* a change counts 1 */
+#define DELETION_WORK 50
+#define VERSIONS_MAX (20 * ERASURE_VERSIONS_MAX) /* of one plan, unless one file has more */
+/* A file stays if it is below both this part of the average, and this size. */
+#define SPARED_PARTS 16
+#define SPARED_BYTES_MAX ((uint64_t)64 * KIB)
+
+struct reading {
+    struct history_source source; /* its arena is cleared for each change */
+    struct short_lived_search *search;
+    struct erasure_list list;
+    uint64_t listed_bytes;
+    size_t work;
+};
+
+/* ---- one deletion ---- */
+
+/* A publish gives the value of its piece to a file, so that deleting the piece ends no content. */
+static enum err_code test_piece(const struct history_source *source, const struct head *head,
+                                bool *ret)
+{
+    uint64_t owners = 1;
+    enum err_code code = head->lease && !head->is_inline && !head->is_erased
+                             ? index_owners_in(source->view, head->place, &owners, source->err)
+                             : ERR_OK;
+    *ret = head->lease && owners == 1;
+    return code;
+}
+
+static enum err_code test_file(const struct history_source *source, const struct change_row *row,
+                               const struct head *head, bool *ret)
+{
+    struct key_life life = {.key = &(struct loaded_key){.key = row->key},
+                            .first = head->create_revision,
+                            .last = row->revision.main - 1};
+    struct head after;
+    struct tree_side side;
+    struct bytes next_name;
+    *ret = false;
+    enum err_code code =
+        index_newest(source->view, row->key, row->revision.main, &after, source->err);
+    if (code || !after.is_tombstone)
+        return code;
+    code = life_find_next_name(source, &life, &next_name);
+    if (code || next_name.size)
+        return code;
+    code = tree_side_at(source, row->key, life.last, false, &side);
+    *ret = !code && row->time - side.state.meta.birth <= SHORT_LIVED_NS;
+    return code;
+}
+
+/* Sets *ret_is_short, and then ret to the version that row has deleted. */
+static enum err_code test_change(struct reading *reading, const struct change_row *row,
+                                 struct head *ret, bool *ret_is_short)
+{
+    const struct history_source *source = &reading->source;
+    bool is_piece = piece_is_key(row->key);
+    *ret_is_short = false;
+    if (row->kind != CHANGE_DELETE || (system_is_inside(row->key) && !is_piece))
+        return ERR_OK;
+    reading->work += DELETION_WORK;
+    enum err_code code =
+        index_newest(source->view, row->key, row->revision.main - 1, ret, source->err);
+    if (code || ret->is_tombstone || !ret->size || row->time - ret->create_time > SHORT_LIVED_NS)
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    return is_piece ? test_piece(source, ret, ret_is_short)
+                    : test_file(source, row, ret, ret_is_short);
+}
+
+/* ---- listing a file ---- */
+
+static enum err_code list_piece(struct reading *reading, struct bytes key)
+{
+    struct loaded_key *piece;
+    enum err_code code = lives_load(&reading->list.lives, key, &piece);
+    if (!code)
+        erasure_list_add_unsaved(&reading->list, piece);
+    return code;
+}
+
+/* Lists the piece in which a publish has sent the value of version, if there is one. */
+static enum err_code list_origin(struct reading *reading, const struct life_version *version)
+{
+    const struct history_source *source = &reading->source;
+    struct change_row row;
+    if (revision_compare(version->place, version->mod) == 0)
+        return ERR_OK;
+    enum err_code code = changes_at(source->view, version->place, source->arena, &row, source->err);
+    if (code || revision_compare(row.revision, version->place) != 0 || !piece_is_key(row.key))
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    return list_piece(reading, row.key);
+}
+
+/* Lists the file that had name at revision, also under its earlier names. */
+static enum err_code list_file(struct reading *reading, struct bytes name, kv_rev revision)
+{
+    struct erasure_list *list = &reading->list;
+    enum err_code code = ERR_OK;
+    while (!code && name.size) {
+        struct loaded_key *key;
+        if ((code = lives_load(&list->lives, name, &key)))
+            break;
+        struct key_life *life = lives_find_at(key, revision);
+        if (!life || life->is_taken || life_is_current(life))
+            break;
+        life->is_taken = true;
+        revision = life->first - 1;
+        erasure_list_cover(list, key_interval_of(&list->lives.arena, name));
+        code = erasure_list_add_life(list, life);
+        if (!code)
+            code = list_origin(reading, &life->versions[life->count - 1]);
+        if (!code)
+            code = life_find_previous_name(&reading->source, life, &name);
+    }
+    return code;
+}
+
+/* ---- the search ---- */
+
+static bool is_burst(const struct reading *reading)
+{
+    return reading->search->bytes > reading->source.settings.quota_limit / SHORT_LIVED_BURST_PARTS;
+}
+
+static enum err_code list_deletion(struct reading *reading, const struct change_row *row,
+                                   const struct head *head)
+{
+    const struct short_lived_search *search = reading->search;
+    bool is_spared =
+        head->size < search->bytes / search->count / SPARED_PARTS && head->size < SPARED_BYTES_MAX;
+    if (is_spared || head->is_erased)
+        return ERR_OK;
+    reading->listed_bytes += head->size;
+    return piece_is_key(row->key) ? list_piece(reading, row->key)
+                                  : list_file(reading, row->key, row->revision.main - 1);
+}
+
+/* Counts a short-lived deletion, or lists it if its hour is known to be a burst. Erased versions
+ * count too, so that a new leader finds the rest of their burst. */
+static enum err_code take_deletion(struct reading *reading, const struct change_row *row,
+                                   const struct head *head)
+{
+    struct short_lived_search *search = reading->search;
+    if (!search->count || row->time - search->began > SHORT_LIVED_NS || row->time < search->began)
+        *search = (struct short_lived_search){.next = search->next, .began = row->time};
+    if (is_burst(reading))
+        return list_deletion(reading, row, head);
+    if (search->bytes <= reading->source.settings.quota_limit / SHORT_LIVED_KEPT_PARTS)
+        search->first = row->revision;
+    search->count++;
+    search->bytes += head->size;
+    if (is_burst(reading))
+        search->next = search->first;
+    return ERR_OK;
+}
+
+static bool is_over(const struct reading *reading)
+{
+    return reading->work >= WORK_MAX || erasure_list_size(&reading->list) >= VERSIONS_MAX ||
+           reading->listed_bytes > reading->source.settings.quota_limit / SHORT_LIVED_STEP_PARTS;
+}
+
+/* Reads until the search goes back to the beginning of a burst. NOT_FOUND: no change is left. */
+static enum err_code read_changes(struct reading *reading)
+{
+    const struct history_source *source = &reading->source;
+    struct short_lived_search *search = reading->search;
+    struct change_cursor changes;
+    enum err_code code = ERR_OK;
+    if (search->next.main <= source->floor)
+        search->next = (struct revision){source->floor + 1, 0};
+    change_cursor_init(&changes, source->view, search->next);
+    for (bool goes_on = true; !code && goes_on && !is_over(reading); reading->work++) {
+        struct change_row row;
+        struct head head;
+        bool is_short;
+        arena_clear(source->arena);
+        if ((code = change_cursor_next(&changes, source->arena, &row, source->err)))
+            break;
+        search->next = (struct revision){row.revision.main, row.revision.sub + 1};
+        code = test_change(reading, &row, &head, &is_short);
+        if (!code && is_short)
+            code = take_deletion(reading, &row, &head);
+        goes_on = revision_compare(search->next, row.revision) > 0;
+    }
+    change_cursor_release(&changes);
+    return code;
+}
+
+enum err_code short_lived_plan(const struct history_source *source,
+                               struct short_lived_search *search, struct erasure_plan *ret)
+{
+    struct arena scratch = {0};
+    struct reading reading = {.source = *source, .search = search, .list.lives.source = source};
+    enum err_code code = ERR_OK;
+    bool has_more;
+    reading.source.arena = &scratch;
+    while (!code && !is_over(&reading))
+        code = read_changes(&reading);
+    code = code == ERR_NOT_FOUND ? ERR_OK : code;
+    /* A pin may have had an older file of the same name, whose pieces must stay. */
+    if (!code)
+        code = erasure_list_add_copies(&reading.list, false);
+    if (!code)
+        code = erasure_list_finish(&reading.list, ret, &has_more);
+    erasure_list_release(&reading.list);
+    arena_release(&scratch);
+    return code;
+}

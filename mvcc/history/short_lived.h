@@ -1,0 +1,37 @@
+/* Finds a large copy that was removed at once, so that a full quota erases it instead of the oldest
+ * history (cluster/member/history/short_lived_eraser.h).
+ *
+ * A file is *short-lived* if it was deleted within an hour of its birth. A rename keeps the birth,
+ * and neither that nor a save is a deletion. The data of a write that was never saved counts too.
+ * A *burst* is an hour in which short-lived content of more than a quarter of the quota was deleted.
+ *
+ * The first sixteenth of the quota in a burst stays, as the oldest history does in a full quota
+ * (proto/quota_room.h). So do files that are far smaller than the others. Both are probably no part
+ * of the copy.
+ */
+#ifndef MVCC_HISTORY_SHORT_LIVED_H
+#define MVCC_HISTORY_SHORT_LIVED_H
+
+#include "mvcc/history/source.h"
+#include "proto/erasure.h"
+
+#define SHORT_LIVED_NS (3600 * NS_PER_S)
+#define SHORT_LIVED_BURST_PARTS 4 /* of the quota */
+#define SHORT_LIVED_KEPT_PARTS 16
+#define SHORT_LIVED_STEP_PARTS 8 /* one plan frees about so much of it */
+
+/* The place in the history, so that each change is read twice at most. Zeros at first. */
+struct short_lived_search {
+    struct revision next;
+    kv_time began;         /* the first short-lived deletion of the current hour */
+    struct revision first; /* the first one that is not kept */
+    uint64_t count, bytes; /* of those so far; they stay once the hour is a burst */
+};
+
+/* Continues search, and plans to erase the next part of a burst. ret lives in the source's arena,
+ * and has no versions if there is none, or if about a second of work has found none. */
+enum err_code short_lived_plan(const struct history_source *source,
+                               struct short_lived_search *search,
+                               struct erasure_plan *ret) MUST_USE;
+
+#endif
