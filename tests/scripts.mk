@@ -32,6 +32,8 @@ BUSY_TESTS = \
 	tests/script/client-access \
 	tests/script/client-port \
 	tests/script/scrub \
+	tests/script/erase \
+	tests/script/erase-quota \
 	tests/mount/30-torn.sh \
 	tests/differ/check.sh \
 	tests/folders/check.sh \

@@ -5,6 +5,7 @@
 
 #include "cluster/member/node_internal.h"
 #include "mvcc/store/store.h"
+#include "proto/pieces.h"
 #include "proto/quota_room.h"
 
 static struct store_history history_of(struct fixture *fixture)
@@ -218,6 +219,88 @@ static void an_oversized_copy_spares_the_last_day(void **state)
     assert_int_equal(history_of(fixture).floor, yesterday);
 }
 
+static void end_call(struct fixture *fixture, struct call *call)
+{
+    settle_writes(fixture);
+    assert_true(call->ended);
+    assert_ok(call->code);
+    kv_request_release(&call->request);
+}
+
+static void change_lease(struct fixture *fixture, enum kv_kind kind, uint64_t owner)
+{
+    struct call call = {.request = {.kind = kind,
+                                    .lease = {.id = 7, .ttl_s = 60, .owner = owner},
+                                    .done = on_done}};
+    kv_submit(node_kv(fixture->node), &call.request);
+    end_call(fixture, &call);
+}
+
+/* Writes 14 values, which needs quota. Returns true if nothing was compacted for them. */
+static bool saves_keep_history(struct fixture *fixture)
+{
+    for (char key[] = "/a"; key[1] < 'a' + 14; key[1]++)
+        assert_ok(put_large(fixture, key, SIZE));
+    assert_true(history_of(fixture).floor || store_erased_floor(node_store(fixture->node)));
+    return history_of(fixture).floor == 0;
+}
+
+static void data_that_was_never_saved_goes_before_the_history(void **state)
+{
+    struct fixture *fixture = *state;
+    struct arena arena = {0};
+    set(fixture, "quota", "1048576");
+    put_now(fixture, "/old", "1");
+    put_now(fixture, "/old", "2");
+    change_lease(fixture, KV_LEASE_GRANT, 1);
+    for (uint64_t id = 1; id <= 15; id++) {
+        struct call call = {.op = {.kind = KV_OP_PUT}, .request.privileged = true};
+        call.op.put = (struct kv_put){piece_key(id, &arena), bytes_of(large, SIZE), .lease = 7};
+        submit_op(fixture, &call);
+        end_call(fixture, &call);
+    }
+    change_lease(fixture, KV_LEASE_REVOKE, 1);
+    assert_true(saves_keep_history(fixture));
+    arena_release(&arena);
+}
+
+/* Creates and deletes count values. Each lives for life_s, and the next one follows after pause_s. */
+static void create_and_delete(struct fixture *fixture, int count, int64_t life_s, int64_t pause_s)
+{
+    set(fixture, "quota", "1048576");
+    for (int i = 0; i < count; i++) {
+        struct call call = {.op = {.kind = KV_OP_DELETE, .del.key = BYTES_LITERAL("/copy")}};
+        assert_ok(put_large(fixture, "/copy", SIZE));
+        sleep_through(fixture, life_s * NS_PER_S);
+        submit_op(fixture, &call);
+        end_call(fixture, &call);
+        sleep_through(fixture, pause_s * NS_PER_S);
+    }
+}
+
+static void a_burst_is_found_days_later(void **state)
+{
+    create_and_delete(*state, 15, 60, 0);
+    sleep_through(*state, 2 * QUOTA_RECENT_S * NS_PER_S);
+    assert_true(saves_keep_history(*state));
+}
+
+static void content_that_has_lived_for_over_an_hour_is_not_erased(void **state)
+{
+    struct fixture *fixture = *state;
+    create_and_delete(fixture, 6, 3700, 0);
+    assert_false(saves_keep_history(fixture));
+    assert_int_equal(store_erased_floor(node_store(fixture->node)), 0);
+}
+
+static void less_than_a_quarter_in_each_hour_is_not_erased(void **state)
+{
+    struct fixture *fixture = *state;
+    create_and_delete(fixture, 15, 1, 1000);
+    assert_false(saves_keep_history(fixture));
+    assert_int_equal(store_erased_floor(node_store(fixture->node)), 0);
+}
+
 static void steady_writers_use_the_kept_history(void **state)
 {
     struct fixture *fixture = *state;
@@ -231,17 +314,11 @@ static void steady_writers_use_the_kept_history(void **state)
 static void a_lease_gets_room(void **state)
 {
     struct fixture *fixture = *state;
-    struct call call = {
-        .request = {.kind = KV_LEASE_GRANT, .lease = {.id = 7, .ttl_s = 60}, .done = on_done}};
     for (int i = 0; i < 20; i++)
         assert_ok(put_large(fixture, "/a", SIZE));
     set(fixture, "quota", "1048576");
     assert_int_equal(history_of(fixture).floor, 0);
-    kv_submit(node_kv(fixture->node), &call.request);
-    settle_writes(fixture);
-    assert_true(call.ended);
-    assert_ok(call.code);
-    kv_request_release(&call.request);
+    change_lease(fixture, KV_LEASE_GRANT, 0);
 }
 
 /* Nobody notices for an hour that the clock is a year ahead. */
@@ -334,6 +411,10 @@ int main(void)
         MEMBER(a_stored_history_means_seconds),
         MEMBER(a_little_history_is_kept_from_writes),
         MEMBER(an_oversized_copy_spares_the_last_day),
+        MEMBER(data_that_was_never_saved_goes_before_the_history),
+        MEMBER(a_burst_is_found_days_later),
+        MEMBER(content_that_has_lived_for_over_an_hour_is_not_erased),
+        MEMBER(less_than_a_quarter_in_each_hour_is_not_erased),
         MEMBER(steady_writers_use_the_kept_history),
         MEMBER(a_lease_gets_room),
         MEMBER(a_wrong_clock_deletes_little_history),
