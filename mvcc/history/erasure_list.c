@@ -6,6 +6,7 @@
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/pinned.h"
 #include "proto/base/limits.h"
+#include "proto/piece_edit.h"
 #include "proto/rollout.h"
 
 /* Of the versions, and of the items. A plan must fit into one response. */
@@ -53,40 +54,94 @@ static void want_piece(struct erasure_list *list, struct loaded_key *piece,
     buf_append(&list->pieces, bytes_of((const void *)&piece, sizeof(struct loaded_key *)));
 }
 
-/* Without a payer, the piece is spared. */
-static enum err_code mark_piece(struct erasure_list *list, uint64_t id, bool is_base,
-                                struct loaded_key *payer, struct arena *arena)
+/* The pieces of one version. */
+struct marking {
+    struct erasure_list *list;
+    struct loaded_key *payer; /* NULL: they are spared */
+    struct head head;
+    struct arena arena;
+};
+
+static enum err_code mark_piece(struct marking *marking, uint64_t id, struct loaded_key **ret)
 {
-    struct loaded_key *piece;
-    enum err_code code = id ? lives_load(&list->lives, piece_key(id, arena), &piece) : ERR_OK;
-    if (code || !id)
-        return code;
-    piece->is_base |= is_base;
-    piece->is_spared |= !payer;
-    if (payer)
-        want_piece(list, piece, payer);
-    return ERR_OK;
+    enum err_code code = lives_load(&marking->list->lives, piece_key(id, &marking->arena), ret);
+    if (!code && marking->payer)
+        want_piece(marking->list, *ret, marking->payer);
+    else if (!code)
+        (*ret)->is_spared = true;
+    return code;
 }
 
-/* A list whose base is erased had its other pieces erased before. */
+/* In a patch, each extent follows the number of bytes that are kept (proto/piece_edit.h). */
+static enum err_code mark_extents(struct marking *marking, struct bytes extents, bool is_patch)
+{
+    struct piece_cursor cursor = {.list = cursor_of(extents)};
+    struct piece_extent extent;
+    struct loaded_key *piece;
+    enum err_code code = ERR_OK;
+    while (!code && cursor.list.rest.size) {
+        if (is_patch)
+            (void)cursor_varint(&cursor.list);
+        if (!piece_cursor_next(&cursor, &extent))
+            break;
+        code = extent.id ? mark_piece(marking, extent.id, &piece) : ERR_OK;
+    }
+    return code;
+}
+
+/* Reads a base only for the first of its patches: a database has many versions with long lists. */
+static enum err_code want_patched(struct marking *marking, uint64_t base_id, struct bytes patch)
+{
+    const struct history_source *source = marking->list->lives.source;
+    struct loaded_key *base;
+    struct bytes list;
+    enum err_code code = mark_extents(marking, patch, true);
+    if (code || (code = mark_piece(marking, base_id, &base)) || base->is_base)
+        return code;
+    base->is_base = true;
+    code = large_piece(source->view, marking->head.mod.main, &(struct piece_extent){.id = base_id},
+                       &marking->arena, &list, source->err);
+    return code ? code : mark_extents(marking, list, false);
+}
+
+static enum err_code want_pieces(struct marking *marking)
+{
+    const struct history_source *source = marking->list->lives.source;
+    struct bytes stored, patch;
+    uint64_t base_id;
+    enum err_code code =
+        index_stored(source->view, &marking->head, &marking->arena, &stored, source->err);
+    if (code)
+        return code;
+    return piece_patched_decode(stored, &base_id, &patch) ? want_patched(marking, base_id, patch)
+                                                          : mark_extents(marking, stored, false);
+}
+
+/* Takes the exact list, so that what a patch has overwritten is not spared. */
+static enum err_code spare_pieces(struct marking *marking)
+{
+    const struct history_source *source = marking->list->lives.source;
+    struct large_list found;
+    struct loaded_key *base;
+    enum err_code code =
+        large_list_read(source->view, &marking->head, &marking->arena, &found, source->err);
+    if (!code && found.base_id)
+        code = mark_piece(marking, found.base_id, &base);
+    return code ? code : mark_extents(marking, found.list, false);
+}
+
+/* A list whose base is erased had the pieces of that base erased before. */
 static enum err_code mark_pieces(struct erasure_list *list, const struct life_version *version,
                                  struct loaded_key *payer)
 {
-    const struct history_source *source = list->lives.source;
-    struct head head = {
-        .mod = version->mod, .place = version->place, .list_size = version->stored_size};
-    struct arena arena = {0};
-    struct large_list found;
-    struct piece_extent extent;
+    struct marking marking = {
+        .list = list,
+        .payer = payer,
+        .head = {.mod = version->mod, .place = version->place, .list_size = version->stored_size}};
     if (!version->is_list || version->is_erased)
         return ERR_OK;
-    enum err_code code = large_list_read(source->view, &head, &arena, &found, source->err);
-    if (!code)
-        code = mark_piece(list, found.base_id, true, payer, &arena);
-    for (struct piece_cursor cursor = {.list = cursor_of(found.list)};
-         !code && piece_cursor_next(&cursor, &extent);)
-        code = mark_piece(list, extent.id, false, payer, &arena);
-    arena_release(&arena);
+    enum err_code code = payer ? want_pieces(&marking) : spare_pieces(&marking);
+    arena_release(&marking.arena);
     return code == ERR_COMPACTED ? ERR_OK : code;
 }
 
