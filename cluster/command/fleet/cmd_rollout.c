@@ -267,7 +267,7 @@ static void print_order(struct invocation *invocation, const struct rollout_orde
         buf_append_format(
             &text, "sent the remaining hosts back%s\n",
             rollout_view_base(&order->after)
-                ? "; unconfirmed changes are still in the folder, and another abort takes them back"
+                ? "; unconfirmed changes are still in the folder, and a plain abort takes them back"
                 : "");
     if (after->state != ROLLOUT_ENDED && (!count || rollout_view_base(&order->after)))
         rollout_format_state(&order->after, clock_wall_ns(clock_system()), &text);

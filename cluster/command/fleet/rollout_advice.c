@@ -337,10 +337,10 @@ static void explain_way_back(struct adviser *self)
     add_note(self, "way_back", ADVICE_NOTABLE,
              "until its wave, a host keeps the change that was stopped, and no other change goes "
              "out");
-    suggest_action(self, "abort --at-once",
-                   self->record->is_promoted
-                       ? "to abort the promotion, and send those hosts back now"
-                       : "to send all those hosts back now");
+    if (self->record->is_promoted)
+        suggest_action(self, "abort", "to end the promotion, and undo all unconfirmed changes");
+    else
+        suggest_action(self, "abort --at-once", "to send all those hosts back now");
 }
 
 static void explain_overwriting(struct adviser *self)
