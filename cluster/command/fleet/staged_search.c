@@ -58,14 +58,20 @@ static bool is_followed(const struct host_wait_options *options, const struct st
            staged_change_has_outcome(change, ROLLOUT_WITHDRAWN);
 }
 
-/* The undo is confirmed, so the wait may succeed, but its user may mean the change before. */
+/* The wait for an undo may succeed, but its user may mean the change before. */
 static void warn_of_undo(const struct host_wait *wait, const struct staged_change *change)
 {
-    const struct rollout_result *last = &change->view.record.results[0];
+    const struct rollout_record *record = &change->view.record;
+    struct rollout_result last = record->results[0];
     struct buf text = {0};
-    if (!change->revision || last->undo != change->revision || last->undo == last->target)
+    if (record->way_back.undo) { /* its result is stored only after the last wave */
+        last = rollout_result_so_far(record);
+        last.outcome = ROLLOUT_UNDONE;
+        last.undo = record->way_back.undo;
+    }
+    if (!change->revision || last.undo != change->revision || last.undo == last.target)
         return;
-    rollout_format_result(last, &text);
+    rollout_format_result(&last, &text);
     progress_clear();
     cmd_warn(wait->command, "%.*s", (int)text.size, (const char *)text.data);
     buf_release(&text);
