@@ -46,7 +46,8 @@ static const char help[] =
     "  concordfs rollout status\n"
     "  concordfs rollout pause /cfg/nginx -m 'incident 4711'\n"
     "\n"
-    "Exit status: 0 done, 1 failed or refused, 2 usage, 3 DIR has no policy, or is not paused.\n"
+    "Exit status: 0 done, 1 failed or refused, 2 usage, 3 DIR has no policy (for status,\n"
+    "even if it is paused), does not exist (pause), or is not paused (resume).\n"
     "Manual page: concordfs-rollout(8).\n";
 
 struct rollout_command {
