@@ -98,8 +98,8 @@ bench-backup: concordfs tests/script/many
 
 # How costs grow: "make bench-growth WORKLOADS='tree publish' SCALE=0.5". See tests/growth/README.md.
 EXTRA_DIST += tests/growth/README.md tests/growth/run tests/growth/__init__.py tests/growth/__main__.py \
-	tests/growth/commands.py tests/growth/files.py tests/growth/history.py tests/growth/hosts.py \
-	tests/growth/parts.py tests/growth/rows.py tests/growth/web.py tests/growth/world.py
+	tests/growth/commands.py tests/growth/erase.py tests/growth/files.py tests/growth/history.py \
+	tests/growth/hosts.py tests/growth/parts.py tests/growth/rows.py tests/growth/web.py tests/growth/world.py
 .PHONY: bench-growth
 bench-growth: concordfs tests/bench/bench_fleet
 	@GENERATOR='$(abs_top_builddir)/tests/bench/bench_fleet' $(srcdir)/tests/growth/run \

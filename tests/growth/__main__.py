@@ -10,7 +10,7 @@ import tempfile
 from .rows import GROUPS, judge
 from .world import Failure, spit
 
-for module in "files", "history", "commands", "hosts":
+for module in "files", "history", "erase", "commands", "hosts":
     importlib.import_module(f"growth.{module}")
 
 

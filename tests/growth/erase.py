@@ -1,0 +1,61 @@
+"""concordfs erase. Its scrub rewrites the whole store, and so would hide the cost of all other steps."""
+import os
+import socket
+import subprocess
+
+from .parts import loop, make_tree, repeat, text_of
+from .rows import group
+from .world import FLAT, LINEAR, Failure, World, slurp, spit
+
+SECRET = "/t/d000/secret"
+COMPACTION = 3  # the field of SocketRequest (proto/schema/kv.proto) that requests a scrub
+
+
+def receive(connection: socket.socket) -> bytes:
+    """Returns one message behind its size, or nothing at the end."""
+    size = connection.recv(4, socket.MSG_WAITALL)
+    return size and size + connection.recv(int.from_bytes(size, "little"), socket.MSG_WAITALL)
+
+
+def erase_without_scrub(key: str) -> None:
+    """Relays the requests of the command to the member, and hangs up when it requests the scrub."""
+    with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as member:
+        listener.settimeout(60)
+        listener.bind("relay/sock")
+        listener.listen()
+        member.connect("m.data/sock")
+        with subprocess.Popen([os.environ["P"], "erase", "--data", "relay", "--yes", key]):
+            with listener.accept()[0] as command:
+                while (request := receive(command)) and request[4] >> 3 != COMPACTION:
+                    member.sendall(request)
+                    command.sendall(receive(member))
+    os.unlink("relay/sock")
+    if not request:
+        raise Failure(f"erase has requested no scrub: {slurp('errors')}")
+
+
+def one_file_rows(w: World, where: str) -> None:
+    def save(number: int) -> None:
+        spit(f"m{SECRET}", text_of(number))
+    w.row(f"10 times erase -n of one file, {where}", FLAT, loop(10, f"$P erase -n m{SECRET}"), 3)
+    w.row(f"10 times erase of it, no scrub, {where}", FLAT, repeat(10, save, lambda _: erase_without_scrub(SECRET)), 3)
+    w.sh(f"$P erase -n m{SECRET} | grep 'erase 0 old'; echo leak >m{SECRET}; echo new >m{SECRET}")
+
+
+@group(1000, "edited files")
+def erasures(w: World, n: int) -> None:
+    w.start()
+    make_tree("m/t", n)
+    w.sh(f"mkdir relay; echo leak >m{SECRET}; sed -i s/option_5/five/ m/t/*/*")
+    one_file_rows(w, "beside them")
+    w.row("erase -n of the folder", LINEAR, "$P erase -n m/t", 3)
+    w.row("erase -n of the mount", LINEAR, "$P erase -n m", 3)
+    w.sh("$P pin kept m/t; $P pin released m/t; $P pin --delete released m/t")
+    one_file_rows(w, "in pins")
+    # Each append to a file above 8 KiB stores a chunk.
+    spit("m/log", "x" * 10000)
+    w.row("as many appends to a large file", LINEAR, repeat(n, lambda number: spit("m/log", text_of(number), "a")))
+    one_file_rows(w, "beside chunks")
+    w.row("erase -n of the large file", LINEAR, "$P erase -n m/log", 3)
+    w.row("erase of the folder, no scrub", LINEAR, lambda: erase_without_scrub("/t"))
+    w.row("erase of one file, with its scrub", LINEAR, f"echo >m{SECRET}; $P erase --yes m{SECRET}", probes=False)
