@@ -43,7 +43,7 @@ enum erasure_kind {
     /* What loses content: */
     ERASURE_FILE,    /* old versions of key */
     ERASURE_UNSAVED, /* what writers have sent and never saved; it has no key */
-    ERASURE_OUTPUT,  /* what commands of hosts have printed in rollouts of the folder key */
+    ERASURE_OUTPUT,  /* what commands of hosts have printed; it has no key either */
     /* What keeps it: */
     ERASURE_MOVED,  /* key was renamed to other, which is outside the paths */
     ERASURE_LINKED, /* other is a hard link of key, outside the paths */

@@ -2,6 +2,8 @@
  * (host_report.h). The output may quote a secret. Its end is not marked, so the text is cut after
  * the first exit status that has output.
  *
+ * An erasure cuts notes when it is applied, so the result must not change without a feature level.
+ *
  * Pure.
  */
 #ifndef PROTO_HOOK_OUTPUT_H
@@ -16,5 +18,8 @@
 struct bytes hook_output_omit(struct bytes text);
 /* Shortens text to that part. Returns true if it had output. */
 bool hook_output_cut(char *text);
+/* Replaces ret by an encoded note (author.h) whose message is shortened likewise. Returns true if
+ * that had output. */
+bool hook_output_cut_note(struct bytes note, struct buf *ret);
 
 #endif

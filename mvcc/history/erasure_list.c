@@ -7,7 +7,6 @@
 #include "mvcc/index/pinned.h"
 #include "proto/base/limits.h"
 #include "proto/piece_edit.h"
-#include "proto/rollout.h"
 
 /* Of the versions, and of the items. A plan must fit into one response. */
 #define PLAN_PART_BYTES (SOCKET_RESPONSE_SIZE_MAX / 3)
@@ -157,10 +156,28 @@ void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piec
         want_piece(list, piece, &list->unsaved);
 }
 
+/* Loads only the pieces whose deletion follows a version with a lease, which are few. */
+enum err_code erasure_list_add_all_unsaved(struct erasure_list *list)
+{
+    struct key_cursor cursor = {.lives = &list->lives};
+    struct loaded_key *piece;
+    enum err_code code = key_cursor_seek(&cursor, BYTES_LITERAL(KV_PIECE_PREFIX));
+    while (!code && piece_is_key(buf_bytes(&cursor.key))) {
+        bool is_deleted = cursor.head.is_tombstone;
+        if ((code = key_cursor_next_row(&cursor)) || !is_deleted || !cursor.head.lease ||
+            !piece_is_key(buf_bytes(&cursor.key)))
+            continue;
+        if (!(code = lives_load(&list->lives, buf_bytes(&cursor.key), &piece)))
+            erasure_list_add_unsaved(list, piece);
+    }
+    key_cursor_release(&cursor);
+    return code;
+}
+
 /* ---- versions ---- */
 
 /* Returns false if version has nothing to erase. */
-static bool add_version(struct erasure_list *list, struct loaded_key *key,
+static bool add_version(struct erasure_list *list, const struct loaded_key *key,
                         const struct life_version *version, struct loaded_key *payer)
 {
     struct listed_version listed = {key, version, payer};
@@ -171,18 +188,19 @@ static bool add_version(struct erasure_list *list, struct loaded_key *key,
     return true;
 }
 
-enum err_code erasure_list_add(struct erasure_list *list, struct loaded_key *key,
-                               const struct life_version *version)
-{
-    return add_version(list, key, version, key) ? mark_pieces(list, version, key) : ERR_OK;
-}
-
 enum err_code erasure_list_add_life(struct erasure_list *list, const struct key_life *life)
 {
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < life->count && !code; i++)
-        code = erasure_list_add(list, life->key, &life->versions[i]);
+        if (add_version(list, life->key, &life->versions[i], life->key))
+            code = mark_pieces(list, &life->versions[i], life->key);
     return code;
+}
+
+void erasure_list_add_output(struct erasure_list *list, const struct loaded_key *key,
+                             const struct life_version *version)
+{
+    (void)add_version(list, key, version, &list->output);
 }
 
 static enum err_code add_key(struct erasure_list *list, struct loaded_key *key,
@@ -341,17 +359,12 @@ static bool encode_versions(const struct listed_version *listed, size_t count, s
     return i == count;
 }
 
-static void append_item(struct buf *items, const struct loaded_key *payer)
+static void append_item(struct buf *items, enum erasure_kind kind, const struct loaded_key *payer)
 {
-    struct bytes records = BYTES_LITERAL(ROLLOUT_RECORD_PREFIX);
-    struct erasure_item item = {.kind = payer->key.size ? ERASURE_FILE : ERASURE_UNSAVED,
+    struct erasure_item item = {.kind = kind,
                                 .key = payer->key,
                                 .version_count = payer->version_count,
                                 .bytes = payer->bytes};
-    if (bytes_starts_with(item.key, records)) {
-        item.kind = ERASURE_OUTPUT;
-        item.key = history_scope_of_directory(bytes_skip(item.key, records.size)).key;
-    }
     if (item.version_count || item.bytes)
         buf_append(items, bytes_of(&item, sizeof item));
 }
@@ -368,9 +381,10 @@ static int by_rank(const void *left, const void *right)
 static void make_items(struct erasure_list *list, struct arena *arena, struct erasure_plan *ret)
 {
     struct buf *all = &list->remarks;
-    append_item(all, &list->unsaved);
+    append_item(all, ERASURE_UNSAVED, &list->unsaved);
+    append_item(all, ERASURE_OUTPUT, &list->output);
     HASH_TABLE_FOR_EACH(link, &list->lives.keys)
-        append_item(all, container_of(link, struct loaded_key, link));
+        append_item(all, ERASURE_FILE, container_of(link, struct loaded_key, link));
     struct erasure_item *from = (void *)all->data, rest = {.kind = ERASURE_FILE};
     size_t count = all->size / sizeof *from, bytes = 0;
     struct erasure_item *items = ARENA_NEW_ARRAY(arena, struct erasure_item, count);

@@ -16,18 +16,20 @@ struct erasure_list {
     struct buf intervals;      /* of struct key_interval */
     struct buf remarks;        /* of struct erasure_item */
     struct loaded_key unsaved; /* the payer of pieces that no file has used */
+    struct loaded_key output;  /* that of records and notes */
 };
 
 void erasure_list_release(struct erasure_list *list);
 
-/* Adds a version of key if it is superseded, and has content. */
-enum err_code erasure_list_add(struct erasure_list *list, struct loaded_key *key,
-                               const struct life_version *version) MUST_USE;
-/* The same for all versions of life. */
+/* Adds the versions of life that are superseded, and have content. */
 enum err_code erasure_list_add_life(struct erasure_list *list,
                                     const struct key_life *life) MUST_USE;
+/* Adds a version of a rollout's record, or of the note, which has the output of a command. */
+void erasure_list_add_output(struct erasure_list *list, const struct loaded_key *key,
+                             const struct life_version *version);
 /* Adds a piece if it is deleted, and no file has ever used it. */
 void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piece);
+enum err_code erasure_list_add_all_unsaved(struct erasure_list *list) MUST_USE;
 /* Keeps the pieces of version, because a file that is not erased has them too. */
 enum err_code erasure_list_spare(struct erasure_list *list,
                                  const struct life_version *version) MUST_USE;

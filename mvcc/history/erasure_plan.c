@@ -6,14 +6,13 @@
 #include <stdlib.h>
 
 #include "mvcc/history/erasure_list.h"
+#include "mvcc/history/erasure_output.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/history/plan.h"
 #include "mvcc/history/successor.h"
 #include "mvcc/index/link_rows.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/system.h"
-#include "proto/pieces.h"
-#include "proto/rollout.h"
 #include "proto/temp_name.h"
 
 struct search {
@@ -22,6 +21,7 @@ struct search {
     struct arena *arena;          /* lasts for the search */
     struct plan_paths paths;      /* none: all keys */
     struct buf queue;             /* of struct key_life *: all that are taken */
+    struct buf revisions;         /* of kv_rev: those that have changed their files */
 };
 
 static bool is_in_paths(const struct search *search, struct bytes key)
@@ -282,6 +282,10 @@ static enum err_code expand(struct search *search, const struct key_life *life, 
     enum err_code code = has_outside ? take_predecessor(search, life) : ERR_OK;
     if (code || kind == KV_LIFE_DIRECTORY)
         return code;
+    for (const struct life_version *version = life->versions;
+         version < life->versions + life->count; version++)
+        buf_append(&search->revisions, bytes_of(&version->mod.main, sizeof(kv_rev)));
+    buf_append(&search->revisions, bytes_of(&life->versions[0].ended, sizeof(kv_rev)));
     if (has_outside && is_in_paths(search, name))
         code = spare_if_outside(search, life);
     else if (has_outside)
@@ -346,62 +350,13 @@ static enum err_code take_paths(struct search *search)
 
 /* ---- other places ---- */
 
-static enum err_code add_unsaved(struct search *search)
+static bool overlaps_paths(void *context, const struct history_scope *folder)
 {
-    struct key_cursor cursor = {.lives = &search->list.lives};
-    struct loaded_key *piece;
-    enum err_code code = key_cursor_seek(&cursor, BYTES_LITERAL(KV_PIECE_PREFIX));
-    while (!code && piece_is_key(buf_bytes(&cursor.key)) &&
-           !(code = key_cursor_load(&cursor, &piece)))
-        erasure_list_add_unsaved(&search->list, piece);
-    key_cursor_release(&cursor);
-    return code;
-}
-
-static enum err_code add_output_of(struct search *search, struct loaded_key *key,
-                                   const struct life_version *version)
-{
-    const struct history_source *source = &search->source;
-    struct rollout_record record;
-    struct head head;
-    struct bytes value;
-    if (!version->ended || version->is_erased)
-        return ERR_OK;
-    arena_clear(source->arena);
-    enum err_code code = index_get_exact(source->view, key->key, version->mod, source->arena, &head,
-                                         &value, source->err);
-    if (code || !rollout_record_decode(value, &record) || !rollout_record_cut_output(&record))
-        return code;
-    return erasure_list_add(&search->list, key, version);
-}
-
-static bool overlaps_paths(const struct search *search, struct bytes directory)
-{
-    struct history_scope folder = history_scope_of_directory(directory);
+    const struct search *search = context;
     for (size_t i = 0; i < search->paths.count; i++)
-        if (history_scope_contains(&folder, search->paths.items[i].key))
+        if (history_scope_contains(folder, search->paths.items[i].key))
             return true;
-    return is_in_paths(search, folder.key);
-}
-
-static enum err_code add_output(struct search *search)
-{
-    struct bytes prefix = BYTES_LITERAL(ROLLOUT_RECORD_PREFIX);
-    struct key_cursor cursor = {.lives = &search->list.lives};
-    enum err_code code = key_cursor_seek(&cursor, prefix);
-    while (!code && bytes_starts_with(buf_bytes(&cursor.key), prefix)) {
-        struct loaded_key *key;
-        if (!overlaps_paths(search, bytes_skip(buf_bytes(&cursor.key), prefix.size))) {
-            code = key_cursor_seek(&cursor, with_suffix(search->arena, buf_bytes(&cursor.key), 0));
-            continue;
-        }
-        code = key_cursor_load(&cursor, &key);
-        for (size_t life = 0; !code && life < key->count; life++)
-            for (size_t i = 0; !code && i < key->lives[life].count; i++)
-                code = add_output_of(search, key, &key->lives[life].versions[i]);
-    }
-    key_cursor_release(&cursor);
-    return code;
+    return is_in_paths(search, folder->key);
 }
 
 /* Finds out whether pin has other content for key than the current one. */
@@ -496,14 +451,15 @@ enum err_code erasure_plan_run(const struct history_source *source,
     if (!code)
         code = erasure_list_add_copies(&search.list, true);
     if (!code)
-        code = add_unsaved(&search);
+        code = erasure_list_add_all_unsaved(&search.list);
     if (!code)
-        code = add_output(&search);
+        code = erasure_output_add(&search.list, &search.revisions, overlaps_paths, &search);
     if (!code)
         code = find_pins(&search, source, ret);
     if (!code)
         code = finish(&search, ret);
     buf_release(&search.queue);
+    buf_release(&search.revisions);
     erasure_list_release(&search.list);
     arena_release(&scratch);
     return code;

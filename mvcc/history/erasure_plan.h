@@ -11,8 +11,8 @@
  * from the paths, so its cost does not depend on the history of other files.
  *
  * A file that was moved or linked out of the paths keeps its content there, and gets a remark.
- * Pieces that no file has used belong to no path, and are always taken. So are the old records of
- * rollouts that overlap the paths, if they have the output of a command.
+ * Pieces that no file has used belong to no path, and are always taken; finding them reads the heads
+ * of all pieces. erasure_output.h adds what failed commands have printed.
  */
 #ifndef MVCC_HISTORY_ERASURE_PLAN_H
 #define MVCC_HISTORY_ERASURE_PLAN_H

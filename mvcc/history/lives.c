@@ -119,7 +119,7 @@ struct key_interval key_interval_of(struct arena *arena, struct bytes key)
 }
 
 /* Reads the row under the iterator. cursor->key is empty after the last one. */
-static enum err_code read_row(struct key_cursor *cursor, struct head *ret)
+static enum err_code read_row(struct key_cursor *cursor)
 {
     struct err *err = cursor->lives->source->err;
     buf_clear(&cursor->key);
@@ -127,21 +127,26 @@ static enum err_code read_row(struct key_cursor *cursor, struct head *ret)
         return view_iterator_status(cursor->rows, err);
     struct bytes row = view_iterator_key(cursor->rows);
     return row.data[0] == COLUMN_KEY ? index_key_decode(row, view_iterator_value(cursor->rows),
-                                                        &cursor->key, ret, NULL, err)
+                                                        &cursor->key, &cursor->head, NULL, err)
                                      : ERR_OK;
 }
 
 static enum err_code seek(struct key_cursor *cursor, struct bytes from)
 {
     struct buf row = {0};
-    struct head head;
     buf_append_u8(&row, COLUMN_KEY);
     escape_append(&row, from);
     if (!cursor->rows)
         cursor->rows = view_iterator_new(cursor->lives->source->view);
     view_iterator_seek(cursor->rows, buf_bytes(&row));
     buf_release(&row);
-    return read_row(cursor, &head);
+    return read_row(cursor);
+}
+
+enum err_code key_cursor_next_row(struct key_cursor *cursor)
+{
+    view_iterator_next(cursor->rows);
+    return read_row(cursor);
 }
 
 enum err_code key_cursor_seek(struct key_cursor *cursor, struct bytes from)
@@ -180,9 +185,11 @@ static enum err_code read_versions(struct key_cursor *cursor, struct loaded_key 
 {
     const struct history_source *source = cursor->lives->source;
     struct buf found = {0}, versions = {0};
-    struct head head, newer = {.is_tombstone = true};
-    enum err_code code;
-    while (!(code = read_row(cursor, &head)) && bytes_equal(buf_bytes(&cursor->key), key->key)) {
+    struct head newer = {.is_tombstone = true};
+    enum err_code code = ERR_OK;
+    for (; !code && bytes_equal(buf_bytes(&cursor->key), key->key);
+         code = key_cursor_next_row(cursor)) {
+        struct head head = cursor->head;
         kv_rev ended = newer.mod.main;
         struct life_version version = {head.mod,       head.place,     stored_size(&head),
                                        ended,          head.is_inline, head.list_size > 0,
@@ -196,7 +203,6 @@ static enum err_code read_versions(struct key_cursor *cursor, struct loaded_key 
             buf_append(&versions, bytes_of(&version, sizeof version));
         }
         newer = head;
-        view_iterator_next(cursor->rows);
     }
     store_lives(cursor->lives, key, buf_bytes(&found), buf_bytes(&versions));
     buf_release(&found);

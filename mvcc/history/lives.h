@@ -80,7 +80,8 @@ struct key_interval key_interval_of(struct arena *arena, struct bytes key);
  * lives stands before all keys. */
 struct key_cursor {
     struct lives *lives;
-    struct buf key; /* empty at the end */
+    struct buf key;   /* empty at the end */
+    struct head head; /* of its newest version */
     struct view_iterator *rows;
 };
 
@@ -89,6 +90,8 @@ enum err_code key_cursor_seek(struct key_cursor *cursor, struct bytes from) MUST
 bool key_cursor_is_before(const struct key_cursor *cursor, struct bytes end);
 /* Loads the key on which it stands, and moves to the next one. */
 enum err_code key_cursor_load(struct key_cursor *cursor, struct loaded_key **ret) MUST_USE;
+/* Moves to the next older version, or else to the next key. No key can be loaded afterwards. */
+enum err_code key_cursor_next_row(struct key_cursor *cursor) MUST_USE;
 void key_cursor_release(struct key_cursor *cursor);
 
 #endif

@@ -3,7 +3,9 @@
 #include "mvcc/index/system.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
+#include "proto/base/limits.h"
 #include "proto/erasure.h"
+#include "proto/hook_output.h"
 #include "proto/pieces.h"
 #include "proto/rollout.h"
 
@@ -80,19 +82,56 @@ static enum err_code find_erasable(struct txn *txn, const struct erasure_version
                                                                                : ERR_NOT_FOUND;
 }
 
-static enum err_code erase_version(struct txn *txn, struct bytes key, const struct head *head,
-                                   struct err *err)
+static void credit(struct txn *txn, uint64_t bytes)
 {
+    quota_charge(txn->quota, -(int64_t)bytes);
+    txn->store->erased_bytes += bytes;
+}
+
+/* Returns NOT_FOUND if it leaves the version as it is, and so does cut_note. */
+static enum err_code erase_version(struct txn *txn, const struct erasure_version *version,
+                                   kv_rev revision, struct arena *arena, struct err *err)
+{
+    struct head head;
     bool is_gone;
-    enum err_code code =
-        index_erase(txn->batch, key, head, txn->note ? txn->main : 0, &is_gone, err);
+    enum err_code code = find_erasable(txn, version, revision, arena, &head, err);
+    if (!code)
+        code =
+            index_erase(txn->batch, version->key, &head, txn->note ? txn->main : 0, &is_gone, err);
     if (code)
         return code;
+    raise_floor(txn->store, revision);
     if (!is_gone)
-        return pinned_add_exclusive(txn->batch, head, 1, &txn->live_change, err);
-    quota_charge(txn->quota, -(int64_t)stored_size(head));
-    txn->store->erased_bytes += stored_size(head);
+        return pinned_add_exclusive(txn->batch, &head, 1, &txn->live_change, err);
+    credit(txn, stored_size(&head));
     return ERR_OK;
+}
+
+/* No other version has the value row of a note, and only the newest note has its head elsewhere. */
+static enum err_code cut_note(struct txn *txn, const struct erasure_version *version,
+                              struct arena *arena, struct err *err)
+{
+    struct revision mod = {version->main, version->sub};
+    struct head head, newest;
+    struct bytes note;
+    struct buf cut = {0};
+    uint64_t bytes;
+    enum err_code code = txn_head(txn, version->key, &newest, err);
+    if (!code)
+        code = index_get_exact(&txn->view, version->key, mod, arena, &head, &note, err);
+    if (!code && (head.is_tombstone || revision_compare(mod, newest.mod) == 0 ||
+                  !hook_output_cut_note(note, &cut)))
+        code = ERR_NOT_FOUND;
+    if (!code)
+        code = index_forget(txn->batch, version->key, &head, &bytes, err);
+    if (!code) {
+        credit(txn, head.size - cut.size);
+        head.size = cut.size;
+        head.is_inline = cut.size <= VALUE_INLINE_MAX;
+        code = index_put_compacted(txn->batch, version->key, &head, buf_bytes(&cut), err);
+    }
+    buf_release(&cut);
+    return code;
 }
 
 enum err_code erase_apply(struct txn *txn, const struct history_change *change, struct err *err)
@@ -105,20 +144,17 @@ enum err_code erase_apply(struct txn *txn, const struct history_change *change, 
     if (change->revision >= txn->main)
         return err_set(err, ERR_FUTURE, "the revision is in the future");
     while (!code && erasure_cursor_next(&cursor)) {
-        struct head head;
         arena_clear(&arena);
-        code = find_erasable(txn, &cursor.version, change->revision, &arena, &head, err);
+        code = bytes_equal(cursor.version.key, BYTES_LITERAL(KV_NOTE_KEY))
+                   ? cut_note(txn, &cursor.version, &arena, err)
+                   : erase_version(txn, &cursor.version, change->revision, &arena, err);
         has_erased |= !code;
-        if (!code)
-            code = erase_version(txn, cursor.version.key, &head, err);
-        else if (code == ERR_NOT_FOUND)
-            code = ERR_OK;
+        code = code == ERR_NOT_FOUND ? ERR_OK : code;
     }
     arena_release(&arena);
     CHECK(!cursor.list.failed);
     if (code || !has_erased)
         return code;
-    raise_floor(txn->store, change->revision);
     txn_note(txn, &(struct note){.action = HISTORY_ERASE});
     txn->has_saves = txn->note != NULL;
     return ERR_OK;

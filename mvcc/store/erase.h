@@ -12,6 +12,9 @@
  *       that walk, and so members would otherwise credit different bytes to the quota.
  *   R5  Neither the quota nor an alarm refuses an erasure, and applying it twice changes nothing.
  *
+ * The note of a rollback may quote a file. A listed note that is not the newest one stays readable,
+ * and only loses the output of commands (proto/hook_output.h).
+ *
  * The writer only. Errors of all: IO, CORRUPT.
  */
 #ifndef MVCC_STORE_ERASE_H

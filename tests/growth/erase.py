@@ -5,7 +5,7 @@ import subprocess
 
 from .parts import loop, make_tree, repeat, text_of
 from .rows import group
-from .world import FLAT, LINEAR, Failure, World, slurp, spit
+from .world import FLAT, LINEAR, Failure, Limit, World, slurp, spit
 
 SECRET = "/t/d000/secret"
 COMPACTION = 3  # the field of SocketRequest (proto/schema/kv.proto) that requests a scrub
@@ -34,11 +34,11 @@ def erase_without_scrub(key: str) -> None:
         raise Failure(f"erase has requested no scrub: {slurp('errors')}")
 
 
-def one_file_rows(w: World, where: str) -> None:
+def one_file_rows(w: World, where: str, limit: Limit = FLAT) -> None:
     def save(number: int) -> None:
         spit(f"m{SECRET}", text_of(number))
-    w.row(f"10 times erase -n of one file, {where}", FLAT, loop(10, f"$P erase -n m{SECRET}"), 3)
-    w.row(f"10 times erase of it, no scrub, {where}", FLAT, repeat(10, save, lambda _: erase_without_scrub(SECRET)), 3)
+    w.row(f"10 times erase -n of one file, {where}", limit, loop(10, f"$P erase -n m{SECRET}"), 3)
+    w.row(f"10 times erase of it, no scrub, {where}", limit, repeat(10, save, lambda _: erase_without_scrub(SECRET)), 3)
     w.sh(f"$P erase -n m{SECRET} | grep 'erase 0 old'; echo leak >m{SECRET}; echo new >m{SECRET}")
 
 
@@ -55,7 +55,8 @@ def erasures(w: World, n: int) -> None:
     # Each append to a file above 8 KiB stores a chunk.
     spit("m/log", "x" * 10000)
     w.row("as many appends to a large file", LINEAR, repeat(n, lambda number: spit("m/log", text_of(number), "a")))
-    one_file_rows(w, "beside chunks")
+    # Data that was never saved belongs to no file, so only the heads of all chunks show it.
+    one_file_rows(w, "beside chunks", LINEAR)
     w.row("erase -n of the large file", LINEAR, "$P erase -n m/log", 3)
     w.row("erase of the folder, no scrub", LINEAR, lambda: erase_without_scrub("/t"))
     w.row("erase of one file, with its scrub", LINEAR, f"echo >m{SECRET}; $P erase --yes m{SECRET}", probes=False)

@@ -5,6 +5,7 @@
 
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/operands.h"
+#include "cluster/command/history/path_slips.h"
 #include "cluster/command/scrub.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
@@ -65,7 +66,9 @@ static int open_paths(struct erase_command *command)
     for (int i = 0; i < count; i++)
         if (!invocation->words[i][0]) /* as from a variable that is not set */
             return cmd_usage("erase", "a PATH is empty");
-    int status = operands_reduce_paths(invocation, invocation->words, &count, "");
+    int status = path_slips_check(invocation, invocation->words, count);
+    if (status == CMD_OK)
+        status = operands_reduce_paths(invocation, invocation->words, &count, "");
     command->scopes = ARENA_NEW_ARRAY(&command->arena, struct history_scope, (size_t)count);
     for (int i = 0; i < count && status == CMD_OK; i++) {
         status = invocation_open(invocation, invocation->words[i]);
@@ -150,13 +153,11 @@ static const char *plural(uint64_t count)
 static void print_item(struct erase_command *command, FILE *to, const struct erasure_item *item)
 {
     const char *name = item->kind == ERASURE_UNSAVED  ? "(data that was written, but never saved)"
-                       : item->kind == ERASURE_OUTPUT ? "(the output of commands in rollouts of "
-                       : item->key.size               ? ""
+                       : item->kind == ERASURE_OUTPUT ? "(the output of failed commands of hosts)"
+                       : item->key.size               ? path_of(command, item->key)
                                                       : "(further files)";
-    bool has_path = item->kind == ERASURE_OUTPUT || item->key.size;
-    terminal_print_line(to, "%10s  %8" PRIu64 "  %s%s%s", readable_size(item->bytes).text,
-                        item->version_count, name, has_path ? path_of(command, item->key) : "",
-                        item->kind == ERASURE_OUTPUT ? ")" : "");
+    terminal_print_line(to, "%10s  %8" PRIu64 "  %s", readable_size(item->bytes).text,
+                        item->version_count, name);
 }
 
 /* Prints at most limit files. */

@@ -89,9 +89,10 @@ static void on_step_done(struct scrubber *scrubber)
         break;
     default:
         scrubber->completed = scrubber->request.index;
-        common_say(scrubber->common, LOG_LEVEL_NOTICE,
-                   "scrubbed: what was deleted up to revision %lld is erased from store and log",
-                   (long long)scrubber->request.floor);
+        common_say(
+            scrubber->common, LOG_LEVEL_NOTICE,
+            "scrubbed: what was compacted or erased up to revision %lld is gone from store and log",
+            (long long)scrubber->request.floor);
         restart(scrubber);
     }
 }
