@@ -83,6 +83,7 @@ struct status_row {
     X(CLIENT_KEYS,     "client keys",      TEXT,   INFO)                                           \
     X(REVISION,        "revision",         NUMBER, INFO)                                           \
     X(COMPACTED,       "compacted",        NUMBER, INFO)                                           \
+    X(ERASED,          "erased",           NUMBER, INFO)                                           \
     X(HISTORY,         "history",          TEXT,   INFO)                                           \
     X(LAST_BACKUP,     "last backup",      TEXT,   INFO)                                           \
     X(KEYS,            "keys",             NUMBER, INFO)                                           \
