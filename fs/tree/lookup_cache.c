@@ -86,8 +86,10 @@ static bool is_valid(struct fs *fs, const struct kv_lookup *lookup, const struct
         return !lookup->revision &&
                kv_is_current(fs->kv, result->newest, fs->options.reads == FS_READS_LEASE);
     kv_status_get(fs->kv, &status);
+    /* Below the erased floor, the version may have been erased since it was cached. */
     if (lookup->revision && !kv_is_pin(lookup->revision))
-        return lookup->revision >= status.compact_revision;
+        return lookup->revision >= status.compact_revision &&
+               lookup->revision >= status.erased_revision;
     return result->newest == status.revision;
 }
 
