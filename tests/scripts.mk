@@ -250,6 +250,7 @@ SHORT_TESTS = \
 	tests/script/guide-uutils \
 	tests/script/history-commands \
 	tests/script/history-diff \
+	tests/script/history-erased \
 	tests/script/history-log \
 	tests/script/history-paths \
 	tests/script/history-restore \

@@ -248,6 +248,7 @@ static enum err_code print_log(struct log_command *command, struct err *err)
             explain_rename(&command->invocation, query->scopes[i], merged_log_source(log, i), err);
     merged_log_free(log);
     patch_writer_release(&command->printer.writer);
+    erasure_cache_release(&command->printer.erasures);
     return code;
 }
 

@@ -13,7 +13,7 @@
 struct diff_stat_row {
     struct bytes name; /* escaped, also for a pipe, where it must stay on its line */
     size_t added, removed;
-    enum change_kind kind;
+    const char *word; /* in place of a bar without lines */
     bool is_directory;
 };
 
@@ -33,7 +33,7 @@ static void count_lines(struct bytes patch, struct diff_stat_row *row)
 }
 
 void diff_stat_add(struct diff_stat *stat, const struct location *location,
-                   const struct file_change *change, struct bytes patch)
+                   const struct file_change *change, struct bytes patch, bool is_erased)
 {
     struct buf name = {0}, escaped = {0};
     describe_change(location, change, &name);
@@ -44,7 +44,7 @@ void diff_stat_add(struct diff_stat *stat, const struct location *location,
     }
     struct diff_stat_row *row = &stat->rows[stat->count++];
     *row = (struct diff_stat_row){.name = arena_copy(&stat->arena, buf_bytes(&escaped)),
-                                  .kind = change->kind,
+                                  .word = is_erased ? "erased" : describe_kind(change->kind),
                                   .is_directory = change->difference.is_directory};
     count_lines(patch, row);
     buf_release(&name);
@@ -98,7 +98,7 @@ void diff_stat_print(const struct diff_stat *stat, const struct invocation *invo
         if (row->added + row->removed)
             printf("%*zu ", number_width, row->added + row->removed);
         else
-            fputs(describe_kind(row->kind), stdout);
+            fputs(row->word, stdout);
         print_bar(invocation, COLOR_GREEN, '+', row->added, most);
         print_bar(invocation, COLOR_RED, '-', row->removed, most);
         putchar('\n');

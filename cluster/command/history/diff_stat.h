@@ -11,9 +11,10 @@ struct diff_stat {
     struct arena arena; /* of the names */
 };
 
-/* Adds the row of change. patch is its part of the diff (patch.h). */
+/* Adds the row of change. patch is its part of the diff (patch.h), which has no lines to count
+ * if is_erased. */
 void diff_stat_add(struct diff_stat *stat, const struct location *location,
-                   const struct file_change *change, struct bytes patch);
+                   const struct file_change *change, struct bytes patch, bool is_erased);
 /* Prints the rows and their sum; nothing if there is no row. */
 void diff_stat_print(const struct diff_stat *stat, const struct invocation *invocation);
 void diff_stat_release(struct diff_stat *stat);

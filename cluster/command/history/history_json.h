@@ -14,6 +14,8 @@ struct json_t *history_json_change(const struct location *location,
 struct json_t *history_json_pin(const struct location *location, const struct history_pin *pin);
 /* An entry of the log, without its changes. */
 struct json_t *history_json_entry(const struct log_entry *entry);
+/* erasure is a result of erasure_find (erased.h). */
+struct json_t *history_json_erasure(const struct log_entry *erasure);
 /* For PACK_OPEN_LIST; the changes follow. again is the command line that reverts undo. Blocks. */
 struct json_t *history_json_undo(const struct location *location, const struct undo *undo,
                                  bool is_dry_run, struct bytes again);

@@ -49,6 +49,8 @@ static json_t *state_of(const struct history_state *state)
     if (meta->has_owner)
         pack_add(json, "{sI sI}", "uid", (json_int_t)meta->uid, "gid", (json_int_t)meta->gid);
     pack_add(json, "{so*}", "mtime", pack_time_if(meta->has_mtime, meta->mtime));
+    if (state->is_erased)
+        pack_add(json, "{sb}", "erased", true);
     return json;
 }
 
@@ -91,6 +93,11 @@ json_t *history_json_entry(const struct log_entry *entry)
         pack_add(json, "{sb}", "published", true);
     pack_add(json, "{so*}", "message", pack_nonempty(note->message));
     return json;
+}
+
+json_t *history_json_erasure(const struct log_entry *erasure)
+{
+    return erasure->revision ? history_json_entry(erasure) : pack("{sb}", "quota", true);
 }
 
 static json_t *obstacle_of(const struct location *location, const struct undo *undo,

@@ -9,6 +9,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/history_json_jansson.c cluster/command/history/history_json.h \
 	cluster/command/history/describe.c cluster/command/history/describe.h \
 	cluster/command/history/diff_stat.c cluster/command/history/diff_stat.h \
+	cluster/command/history/erased.c cluster/command/history/erased.h \
 	cluster/command/history/finishing.c cluster/command/history/finishing.h \
 	cluster/command/history/hunks.c cluster/command/history/hunks.h \
 	cluster/command/history/operands.c cluster/command/history/operands.h \

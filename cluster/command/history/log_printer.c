@@ -11,7 +11,32 @@
 #define LISTED_CHANGES_MAX 5 /* a command with more gets a summary instead */
 #define INDENT "    "
 
+/* Returns what has erased the version of change; NULL if it is not erased. */
+static const struct log_entry *find_erasure(struct log_printer *printer,
+                                            const struct file_change *change)
+{
+    const struct history_state *version = erased_version_of(change);
+    return version ? erasure_find(&printer->erasures, &printer->invocation->client, version) : NULL;
+}
+
 /* ---- text ---- */
+
+/* Appends who has erased the version of a single change, or how many of several are erased. */
+static void append_erased(struct log_printer *printer, const struct file_change *changes,
+                          size_t count, struct buf *ret)
+{
+    size_t erased_count = 0;
+    for (size_t i = 0; i < count; i++)
+        erased_count += erased_version_of(&changes[i]) != NULL;
+    if (!erased_count)
+        return;
+    buf_append(ret, BYTES_LITERAL("  ("));
+    if (count > 1)
+        buf_append_format(ret, "%zu erased", erased_count);
+    else
+        erasure_describe(find_erasure(printer, changes), ret);
+    buf_append_u8(ret, ')');
+}
 
 static void append_summary(const struct log_printer *printer, const struct log_entry *entry,
                            struct buf *ret)
@@ -31,7 +56,7 @@ static void print_revisions(const struct log_printer *printer, const struct comm
     buf_release(&text);
 }
 
-static void print_heading(const struct log_printer *printer, const struct command_entry *command)
+static void print_heading(struct log_printer *printer, const struct command_entry *command)
 {
     char time[LOCAL_TIME_SIZE];
     const struct log_entry *entry = &command->net;
@@ -53,6 +78,7 @@ static void print_heading(const struct log_printer *printer, const struct comman
          * Otherwise the summary is a column of its own. */
         buf_append(&text, bytes_of_text(action.size || !note->author.program[0] ? "  " : " "));
         append_summary(printer, entry, &text);
+        append_erased(printer, entry->changes, entry->change_count, &text);
     }
     if (command->is_partial)
         buf_append(&text, BYTES_LITERAL("  (part of a longer command)"));
@@ -62,27 +88,36 @@ static void print_heading(const struct log_printer *printer, const struct comman
     buf_release(&text);
 }
 
-static void print_summary(const struct log_printer *printer, const struct log_entry *entry)
+static void print_summary(struct log_printer *printer, const struct log_entry *entry)
 {
     const char *program = entry->note.author.program;
     struct buf text = {0};
     buf_append_format(&text, INDENT "%s%s", program, program[0] ? " " : "");
     append_summary(printer, entry, &text);
+    append_erased(printer, entry->changes, entry->change_count, &text);
     output_text(printer->invocation, COLOR_BOLD, buf_bytes(&text));
     puts("  (--files lists them)");
     buf_release(&text);
 }
 
+static void print_change(struct log_printer *printer, const struct file_change *change)
+{
+    struct buf remark = {0};
+    append_erased(printer, change, 1, &remark);
+    output_change(printer->invocation, INDENT, change, buf_bytes(&remark));
+    buf_release(&remark);
+}
+
 /* Lists the changes, or else prints a summary. With --oneline, the heading has the summary already.
  * Otherwise only a command with many changes gets one, unless its patches follow. */
-static void print_changes(const struct log_printer *printer, const struct log_entry *entry)
+static void print_changes(struct log_printer *printer, const struct log_entry *entry)
 {
     bool is_listed =
         printer->wants_files ||
         (!printer->wants_one_line && (printer->unit == LOG_OF_REVISIONS || printer->wants_patch ||
                                       entry->change_count <= LISTED_CHANGES_MAX));
     for (size_t i = 0; i < entry->change_count && is_listed; i++)
-        output_change(printer->invocation, INDENT, &entry->changes[i]);
+        print_change(printer, &entry->changes[i]);
     if (!is_listed && !printer->wants_one_line)
         print_summary(printer, entry);
 }
@@ -109,6 +144,17 @@ static void print_heading_json(const struct log_printer *printer,
     pack_print(json, PACK_OPEN_LIST);
 }
 
+static void print_change_json(struct log_printer *printer, const struct file_change *change,
+                              const struct buf *patch, bool is_first)
+{
+    const struct log_entry *erasure = find_erasure(printer, change);
+    struct json_t *json = history_json_change(&printer->invocation->location, change,
+                                              printer->wants_patch ? patch : NULL);
+    if (erasure)
+        pack_add(json, "{so}", "erasure", history_json_erasure(erasure));
+    output_element(json, is_first);
+}
+
 /* ---- both ---- */
 
 /* Prints the patches of entry, or in JSON its changes with their patches. */
@@ -129,8 +175,7 @@ static enum err_code print_details(struct log_printer *printer, const struct log
         if (printer->wants_patch)
             code = patch_append(writer, entry->changes, entry->change_count, i, &patch, err);
         if (code == ERR_OK && invocation->is_json)
-            output_change_json(invocation, &entry->changes[i], printer->wants_patch ? &patch : NULL,
-                               i == 0);
+            print_change_json(printer, &entry->changes[i], &patch, i == 0);
         else if (code == ERR_OK)
             output_patch(invocation, buf_bytes(&patch));
     }

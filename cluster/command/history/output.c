@@ -31,7 +31,7 @@ void output_text(const struct invocation *invocation, const char *color, struct 
 }
 
 void output_change(const struct invocation *invocation, const char *indent,
-                   const struct file_change *change)
+                   const struct file_change *change, struct bytes remark)
 {
     enum { KIND_WIDTH = 10 };
     static const char *const colors[] = {[CHANGE_CREATED] = COLOR_GREEN,
@@ -42,6 +42,7 @@ void output_change(const struct invocation *invocation, const char *indent,
     struct buf line = {0};
     buf_append_format(&line, "%-*s", KIND_WIDTH, describe_kind(change->kind));
     describe_change(&invocation->location, change, &line);
+    buf_append(&line, remark);
     fputs(indent, stdout);
     output_text(invocation, colors[change->kind], buf_bytes(&line));
     putchar('\n');
@@ -73,10 +74,15 @@ void output_patch(const struct invocation *invocation, struct bytes patch)
     }
 }
 
-void output_change_json(const struct invocation *invocation, const struct file_change *change,
-                        const struct buf *patch, bool is_first)
+void output_element(struct json_t *value, bool is_first)
 {
     if (!is_first)
         putchar(',');
-    pack_print(history_json_change(&invocation->location, change, patch), PACK_VALUE);
+    pack_print(value, PACK_VALUE);
+}
+
+void output_change_json(const struct invocation *invocation, const struct file_change *change,
+                        const struct buf *patch, bool is_first)
+{
+    output_element(history_json_change(&invocation->location, change, patch), is_first);
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/erased.h"
 #include "cluster/command/history/hunks.h"
 
 /* git's object ids of no file and of an empty one. Without them, patch takes the deletion of an
@@ -154,6 +155,18 @@ static void comment_content(const struct patch_writer *writer, const char *what,
         buf_append_format(ret, "%s created, %" PRIu64 " bytes\n", what, after->state->size);
 }
 
+static void comment_erased(const struct patch_writer *writer, const struct file_change *change,
+                           struct buf *ret)
+{
+    const struct history_difference *difference = &change->difference;
+    bool is_only_old = difference->before.is_erased && !erased_version_of(change);
+    begin_comment(writer, difference->key, ret);
+    buf_append(ret, bytes_of_text(describe_kind(change->kind)));
+    if (change->kind == CHANGE_RENAMED)
+        append_name(writer, " from ", "", change->from, ret);
+    buf_append_format(ret, ", but the %scontent was erased\n", is_only_old ? "old " : "");
+}
+
 /* ---- files and links ---- */
 
 static unsigned git_mode(const struct history_state *state)
@@ -251,7 +264,7 @@ static enum err_code read_sides(struct patch_writer *writer, const struct file_c
 
 /* ---- many files with one process ---- */
 
-/* Adds those of changes that suit a batch, but at most limit. */
+/* Adds those of changes that suit a batch and can be read, but at most limit. */
 static enum err_code fill_batch(struct patch_writer *writer, const struct file_change *changes,
                                 size_t count, size_t limit, struct err *err)
 {
@@ -264,6 +277,8 @@ static enum err_code fill_batch(struct patch_writer *writer, const struct file_c
             continue;
         if ((code = read_sides(writer, &changes[i], &before, &after, err)) == ERR_OK)
             patch_batch_add(&writer->batch, &changes[i], before.content, after.content);
+        else if (erased_is_cause(code, err))
+            code = ERR_OK;
         limit--;
     }
     return code;
@@ -284,8 +299,9 @@ static enum err_code read_batched(struct patch_writer *writer, const struct file
             return code;
         patch_batch_compare(&writer->batch);
         texts = patch_batch_take(&writer->batch, changes);
-        CHECK(texts);
     }
+    if (!texts) /* fill_batch has met erased content */
+        return read_sides(writer, changes, before, after, err);
     before->content = texts->before;
     after->content = texts->after;
     after->hunks = texts->hunks;
@@ -318,6 +334,8 @@ static bool is_obstructed(struct patch_writer *writer, const struct file_change 
 
 /* ---- one change ---- */
 
+static const char erased_reason[] = "erased";
+
 /* Reads both contents if they may differ. Sets *ret_reason if no diff of them can be shown. change
  * is the first of count. */
 static enum err_code read_contents(struct patch_writer *writer, const struct file_change *change,
@@ -325,9 +343,12 @@ static enum err_code read_contents(struct patch_writer *writer, const struct fil
                                    const char **ret_reason, struct err *err)
 {
     bool is_move = change->kind == CHANGE_RENAMED;
-    if (!is_move &&
-        !(change->difference.aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT)))
+    if (!is_move && !(change->difference.aspects & CHANGE_CONTENT_ASPECTS))
         return ERR_OK;
+    if (change->difference.before.is_erased || change->difference.after.is_erased) {
+        *ret_reason = erased_reason;
+        return ERR_OK;
+    }
     if (is_large(before) || is_large(after)) {
         const struct history_difference *difference = &change->difference;
         if (!is_move || difference->before.size != difference->after.size)
@@ -337,6 +358,10 @@ static enum err_code read_contents(struct patch_writer *writer, const struct fil
     enum err_code code = patch_batch_admits(change)
                              ? read_batched(writer, change, count, before, after, err)
                              : read_sides(writer, change, before, after, err);
+    if (erased_is_cause(code, err)) {
+        *ret_reason = erased_reason;
+        return ERR_OK;
+    }
     if (bytes_equal(before->content, after->content))
         return code;
     if (hunks_is_binary(before->content) || hunks_is_binary(after->content))
@@ -358,6 +383,7 @@ enum err_code patch_append(struct patch_writer *writer, const struct file_change
     unsigned aspects = HISTORY_TYPE | HISTORY_OWNER | HISTORY_XATTRS;
     const char *reason = NULL;
     enum err_code code = ERR_OK;
+    writer->has_met_erased = false;
     if (change->kind == CHANGE_EXCHANGED) {
         begin_comment(writer, difference->key, ret);
         append_name(writer, "exchanged with ", "", change->from, ret);
@@ -381,7 +407,10 @@ enum err_code patch_append(struct patch_writer *writer, const struct file_change
         return ERR_OK;
     if (!reason)
         return append_file(writer, &before, &after, ret, err);
-    if (before.state || !difference->before.exists)
+    writer->has_met_erased = reason == erased_reason;
+    if (writer->has_met_erased)
+        comment_erased(writer, change, ret);
+    else if (before.state || !difference->before.exists)
         comment_content(writer, reason, &before, &after, ret);
     return ERR_OK;
 }

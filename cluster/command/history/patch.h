@@ -5,6 +5,7 @@
  *     # app.conf: owner root:root -> www:www
  *     # keys: created with mode 0700, owner www:www
  *     # logo.png: binary file changed, 5120 -> 5377 bytes
+ *     # token: modified, but the old content was erased
  *
  * A file that replaces a folder, and the files of a folder that replaces a file, are also only
  * named, because patch deletes last and would fail to create them.
@@ -29,6 +30,7 @@ struct patch_writer {
     const struct file_change *expected;
     size_t expected_count;
     bool hides_content;         /* of the next change: a private file is only named */
+    bool has_met_erased;        /* set by patch_append: a content of its change is erased */
     struct buf before, after;   /* contents */
     struct change_list retyped; /* keys that have changed between file and folder */
     struct patch_batch batch;

@@ -14,7 +14,7 @@ struct patch_batch_file {
 
 static bool is_admitted(const struct history_state *state)
 {
-    return state->size > 0 && state->size <= FILE_SIZE_ADMITTED &&
+    return state->size > 0 && state->size <= FILE_SIZE_ADMITTED && !state->is_erased &&
            (state->meta.type == META_FILE || state->meta.type == META_SYMLINK);
 }
 

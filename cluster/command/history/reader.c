@@ -119,9 +119,11 @@ enum err_code reader_note(struct client *client, kv_rev revision, const struct k
                           struct err *err)
 {
     struct socket_response response;
-    struct socket_request request = {
-        .kind = SOCKET_RANGE,
-        .range = {.key = BYTES_LITERAL(KV_NOTE_KEY), .revision = revision, .serializable = true}};
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = BYTES_LITERAL(KV_NOTE_KEY),
+                                               .revision = revision,
+                                               .serializable = true,
+                                               .want_times = true}};
     enum err_code code = client_call(client, &request, &response, err);
     *ret = !code && response.result.range.count ? response.result.range.items : NULL;
     return code;

@@ -19,6 +19,9 @@ struct file_change {
     kv_rev before_revision, after_revision;
 };
 
+/* With one of these aspects, the two sides of a change do not have the same content. */
+#define CHANGE_CONTENT_ASPECTS (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT)
+
 /* Zeroed memory is an empty list. */
 struct change_list {
     struct file_change *items;

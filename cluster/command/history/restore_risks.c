@@ -150,7 +150,7 @@ static void check_quota(struct risks *risks)
     uint64_t replaced = 0, used = risks->quota_used;
     for (size_t i = 0; i < risks->plan->count; i++) {
         const struct history_difference *difference = &risks->plan->items[i].difference;
-        if (difference->aspects & (HISTORY_EXISTENCE | HISTORY_CONTENT | HISTORY_TYPE))
+        if (difference->aspects & CHANGE_CONTENT_ASPECTS)
             replaced += difference->before.size;
     }
     replaced = replaced < used ? replaced : used; /* files may be sparse */

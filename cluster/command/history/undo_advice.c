@@ -6,6 +6,7 @@
 
 #include "cluster/command/history/command_rule.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/erased.h"
 #include "cluster/command/history/job_search.h"
 #include "cluster/command/history/undo_notices.h"
 #include "cluster/command/terminal.h"
@@ -19,11 +20,36 @@
 #define DISTANT_NAMED_MAX 5
 #define DISTANT_READ_MAX 100 /* commands, including those of other sessions */
 
+/* Returns true if the undo of selection would fail for erased content. Its plan may be large, so it
+ * is made only if the selection is old enough. */
+static bool needs_erased(const struct undo *undo, struct undo_selection selection)
+{
+    const struct status_report *status;
+    struct err err = {0};
+    if (client_read_status(undo->client, &status, &err) != ERR_OK ||
+        status_report_number(status, STATUS_ERASED) < (uint64_t)selection.revisions.first)
+        return false;
+    struct revision_run wanted[] = {selection.revisions, {selection.also, selection.also}};
+    struct undo offered = {.client = undo->client,
+                           .scopes = undo->scopes,
+                           .scope_count = undo->scope_count,
+                           .wanted = wanted,
+                           .wanted_count = selection.also ? 2 : 1,
+                           .is_of_session = selection.is_of_session};
+    enum err_code code = undo_prepare(&offered, &err);
+    undo_release(&offered);
+    return erased_is_cause(code, &err);
+}
+
 static void print_selection(const struct undo_advice *advice, const char *purpose,
                             struct undo_selection selection)
 {
     struct buf line = {0};
-    notice_undo_selection(advice->invocation, selection, advice->paths, advice->path_count, &line);
+    if (advice->undo && needs_erased(advice->undo, selection))
+        buf_append(&line, BYTES_LITERAL("not possible, because old content was erased"));
+    else
+        notice_undo_selection(advice->invocation, selection, advice->paths, advice->path_count,
+                              &line);
     terminal_print_line(stderr, "%s: %.*s", purpose, (int)line.size, (const char *)line.data);
     buf_release(&line);
 }

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/erased.h"
 #include "cluster/command/terminal.h"
 
 #define LEASES_NAMED_MAX 20
@@ -129,8 +130,9 @@ static void print_middle(struct invocation *invocation, kv_rev revision,
                         "command is revision %" PRId64,
                         invocation->command, revision, (int)author.size, (const char *)author.data,
                         entry->revisions[0] - 1);
-    terminal_print_line(stderr, "to undo all of that command: %.*s", (int)undo.size,
-                        (const char *)undo.data);
+    if (!erased_prevents_undo(entry->net.changes, entry->net.change_count))
+        terminal_print_line(stderr, "to undo all of that command: %.*s", (int)undo.size,
+                            (const char *)undo.data);
     buf_release(&author);
     buf_release(&undo);
 }

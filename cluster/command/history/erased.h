@@ -1,0 +1,32 @@
+/* Old versions whose content is erased (proto/erasure.h): recognises them, and tells who did it.
+ *
+ * A version in pieces shares these with others, so it can be unreadable although its state lacks
+ * is_erased. Whoever reads content must therefore also test the error with erased_is_cause.
+ */
+#ifndef CLUSTER_COMMAND_HISTORY_ERASED_H
+#define CLUSTER_COMMAND_HISTORY_ERASED_H
+
+#include "cluster/command/history/change_log.h"
+
+/* Returns true if a request has failed because it needs erased content. */
+bool erased_is_cause(enum err_code code, const struct err *err);
+/* Returns the version that change has made or deleted if that is erased, and otherwise NULL. */
+const struct history_state *erased_version_of(const struct file_change *change);
+/* Returns true if reverting one of changes needs erased content. */
+bool erased_prevents_undo(const struct file_change *changes, size_t count);
+
+/* The last erasure that was looked up; most versions of a log share one. Zeroed at first. */
+struct erasure_cache {
+    struct log_entry entry;
+    struct arena arena; /* of its note */
+};
+
+/* Returns the entry that has erased version, without changes, until the next call. Its revision is
+ * 0 if the leader did that for the quota. It has no note and no time if they cannot be read. */
+const struct log_entry *erasure_find(struct erasure_cache *cache, struct client *client,
+                                     const struct history_state *version);
+/* Appends "erased by root@a on TIME", or "erased for the quota". */
+void erasure_describe(const struct log_entry *erasure, struct buf *ret);
+void erasure_cache_release(struct erasure_cache *cache);
+
+#endif
