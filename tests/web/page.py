@@ -222,6 +222,29 @@ class Test:
             assert response.read() == content
         path.unlink()
 
+    def shows_an_erased_version(self) -> None:
+        folder = self.app / "leak"
+        folder.mkdir()
+        for name in ("token", "gone"):
+            (folder / name).write_text("secret\n")
+        old = (self.app.parent / ".fs/revision").read_text().strip()
+        subprocess.run(["rm", folder / "gone"], check=True)
+        subprocess.run(["sed", "-i", "s/secret/public/", folder / "token"], check=True)
+        page = self.open(f"files?path=/app/leak/token&at={old}")
+        page.wait_for(".patch", "secret")
+        self.run("erase", "--yes", "/app/leak")
+        page.wait_for(".withheld", "was erased by root@a")
+        page.wait_for("tbody tr", "created", "erased")
+        assert not page.texts("a[download]") and not page.texts(".command")
+        status, body = self.get(f"{urlsplit(self.address).path}api/download?path=/app/leak/token&at={old}")
+        assert status == 404 and "erased" in body
+        self.open("files?path=/app/leak/").wait_for("tbody tr", "gone", "erased")
+        self.open("history?path=/app/leak/&each=1").wait_for(".changes li", "created", "token", "erased")
+        self.open("history?path=/app/leak/").activate(".timeline > li:first-child a", "Revision")
+        page.wait_for(".body", "cannot be undone")
+        page.wait_for(".remark", "the old content was erased")
+        assert not page.texts(".command")
+
     def keeps_a_command_with_its_file(self) -> None:
         """A new file above the focused one must move neither the focus nor the open details."""
         folder = self.app / "live"
@@ -618,6 +641,7 @@ def main() -> None:
             test.skims_a_large_change,
             test.undoes_all_of_a_large_change,
             test.shows_a_change_of_the_root,
+            test.shows_an_erased_version,
             test.shows_a_failed_command,
             test.shows_rollouts,
             test.explains_a_waiting_rollout,

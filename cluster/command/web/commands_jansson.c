@@ -130,9 +130,10 @@ static enum err_code add_deletions(struct deletions *deletions, const struct log
     for (size_t i = first; i < deletions->listed.count; i++) {
         const struct file_change *row = &deletions->listed.items[i];
         json_array_append_new(deletions->rows,
-                              json_pack("{so sI so}", "key",
+                              json_pack("{so sI sb so}", "key",
                                         web_key(row->difference.key, row->difference.is_directory),
-                                        "at", (json_int_t)row->before_revision, "entry",
+                                        "at", (json_int_t)row->before_revision, "isErased",
+                                        row->difference.before.is_erased, "entry",
                                         web_entry(entry, 0)));
     }
     return code;

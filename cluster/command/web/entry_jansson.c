@@ -5,6 +5,7 @@
 
 #include "cluster/command/history/command_summary.h"
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/erased.h"
 #include "cluster/command/terminal.h"
 
 #define COMMAND_CHANGES_MAX 12 /* that an expanded entry names */
@@ -16,9 +17,9 @@ json_t *web_change(const struct file_change *change)
     const struct history_difference *difference = &change->difference;
     struct buf text = {0};
     describe_change(&web_keys, change, &text);
-    return json_pack("{ss so so}", "kind", describe_kind(change->kind), "key",
+    return json_pack("{ss so so sb}", "kind", describe_kind(change->kind), "key",
                      web_key(difference->key, difference->is_directory), "text",
-                     web_take_line(&text));
+                     web_take_line(&text), "isErased", erased_version_of(change) != NULL);
 }
 
 json_t *web_entry(const struct log_entry *entry, size_t named_count)
@@ -69,6 +70,9 @@ json_t *web_command_entry(struct web_call *call, const struct command_entry *ent
         path = common.size ? common : BYTES_LITERAL("/");
     command_summarize(&web_keys, net->changes, net->change_count, &summary);
     json_t *object = web_entry(net, COMMAND_CHANGES_MAX);
+    bool needs_erased = erased_prevents_undo(net->changes, net->change_count);
+    json_object_set_new(object, "needsErased", json_boolean(needs_erased));
+    offers_undo &= !needs_erased;
     json_object_update_new(
         object, json_pack("{so sI sI so sb so}", "summary", web_take_line(&summary), "first",
                           (json_int_t)entry->revisions[0], "revisionCount",

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/command/history/describe.h"
+#include "cluster/command/history/erased.h"
 #include "cluster/command/web/call_jansson.h"
 #include "cluster/command/web/privacy.h"
 #include "cluster/command/web/request.h"
@@ -19,10 +20,11 @@ static json_t *attributes_of(struct bytes key, const struct history_state *state
     struct buf owner = {0};
     if (meta->has_owner)
         describe_owner(meta, &owner);
-    return json_pack("{so ss sI so so so}", "key", web_key(key, meta->type == META_DIRECTORY),
+    return json_pack("{so ss sI so so so sb}", "key", web_key(key, meta->type == META_DIRECTORY),
                      "type", describe_type(meta->type), "size", (json_int_t)state->size, "mode",
                      meta->has_mode ? json_sprintf("%04o", meta->mode) : json_string(""), "owner",
-                     web_take_line(&owner), "time", web_time(meta->has_mtime ? meta->mtime : 0));
+                     web_take_line(&owner), "time", web_time(meta->has_mtime ? meta->mtime : 0),
+                     "isErased", state->is_erased);
 }
 
 static json_t *folder_key(struct history_scope scope)
@@ -95,14 +97,30 @@ static bool can_download(const struct history_state *state)
     return state->meta.type == META_FILE && state->size <= VALUE_BY_NAME_MAX;
 }
 
+/* Adds the text that replaces the content of an erased version. */
+static void add_erasure(struct web_call *call, const struct history_state *state)
+{
+    struct erasure_cache cache = {0};
+    struct buf text = {0};
+    if (state->is_erased)
+        erasure_describe(erasure_find(&cache, &call->client, state), &text);
+    else
+        buf_append(&text, BYTES_LITERAL("erased"));
+    json_object_set_new(call->response, "erasure", web_take_line(&text));
+    erasure_cache_release(&cache);
+}
+
 static enum err_code add_file(struct web_call *call, struct bytes key, kv_rev revision,
                               const struct history_state *state)
 {
     struct buf content = {0};
     bool is_shown, is_large = state->size > CONTENT_BYTES_MAX;
     enum err_code code = may_show(call, key, revision, state, &is_shown);
-    if (!code && is_shown && !is_large)
+    if (!code && is_shown && !is_large && !state->is_erased)
         code = reader_content(&call->client, key, revision, &content, &call->err);
+    bool is_erased = state->is_erased || erased_is_cause(code, &call->err);
+    if (is_erased)
+        add_erasure(call, state);
     bool is_binary = content.size && memchr(content.data, 0, content.size);
     const char *withheld = !is_shown ? "private" : is_large ? "large" : is_binary ? "binary" : NULL;
     json_object_set_new(call->response, "path", web_key(key, false));
@@ -110,9 +128,9 @@ static enum err_code add_file(struct web_call *call, struct bytes key, kv_rev re
     json_object_set_new(call->response, withheld ? "withheld" : "content",
                         withheld ? json_string(withheld) : web_text(buf_bytes(&content)));
     json_object_set_new(call->response, "canDownload",
-                        json_boolean(is_shown && can_download(state)));
+                        json_boolean(is_shown && !is_erased && can_download(state)));
     buf_release(&content);
-    return code;
+    return erased_is_cause(code, &call->err) ? ERR_OK : code;
 }
 
 /* Adds the pins of the folders at and below scope. */
@@ -149,7 +167,8 @@ static enum err_code add_state(struct web_call *call, struct bytes path,
         file ? add_file(call, path, at->revision, file) : add_folder(call, scope, at->revision);
     if (!code && !file)
         code = add_pins(call, scope);
-    if (!code && call_parameter(call, "at").size && (path.size == scope.key.size || !file))
+    if (!code && call_parameter(call, "at").size && (path.size == scope.key.size || !file) &&
+        !json_object_get(call->response, "erasure"))
         code = call_add_restore(call, when, at->revision, path, commands);
     free(when);
     return code;

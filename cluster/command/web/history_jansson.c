@@ -152,7 +152,10 @@ static enum err_code add_file(struct diff *diff, const struct file_change *chang
         !kv_is_pin(change->before_revision))
         json_object_set_new(file, "before", json_integer(change->before_revision));
     json_object_set_new(file, "isCut", json_boolean(is_cut));
-    if (!code)
+    /* Of a rename, the other command alone would only delete the file. */
+    if (change->difference.before.is_erased)
+        json_object_set_new(file, "commands", json_array());
+    else if (!code)
         code = add_commands(diff, file, change->from, path_of(change));
     json_array_append_new(diff->files, file);
     buf_release(&patch);

@@ -4,8 +4,8 @@ import {element, identified, tag} from "./dom.js";
 import {counted, moment, visible} from "./format.js";
 import {authorOf, revisionsOf, summaryOf} from "./history.js";
 import {
-  buttonLink, card, foldedCommands, form, link, pager, remarks, restoreCommands, reveal, state, undoCommand,
-  unknownPath,
+  buttonLink, card, erasedMark, foldedCommands, form, link, pager, remarks, restoreCommands, reveal, state,
+  undoCommand, unknownPath,
 } from "./parts.js";
 import {decode} from "./route.js";
 
@@ -35,7 +35,7 @@ function lines(patch) {
  */
 function fileCard(file, at, hasOwnCommand) {
   const shown = file.patch === null ? [] : lines(file.patch);
-  return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", visible(file.text))],
+  return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", visible(file.text)), erasedMark(file)],
     [link("history", {path: file.key}, "History"),
       file.kind === "deleted" ? file.before && link("files", {path: file.key, at: String(file.before)}, "Last version")
         : link("files", {path: file.key, at}, "Open")],
@@ -64,7 +64,7 @@ function overview({entry, from, to}, commands) {
 /** @param {Command} command */
 const commandOverview = command => card([authorOf(command), " ", summaryOf(command)],
   `${moment(command.time)}, ${revisionsOf(command).toLowerCase()}`,
-  tag("div.body", command.message && tag("p.message", command.message), command.undo && undoCommand(command.undo)));
+  tag("div.body", command.message && tag("p.message", command.message), undoCommand(command)));
 
 /**
  * Parameters: "revision" for one revision, "command" for the whole command that made a revision, or "from" and "to".

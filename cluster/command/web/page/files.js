@@ -4,7 +4,7 @@ import {element, tag} from "./dom.js";
 import {bytes, counted, moment, visible} from "./format.js";
 import {authorOf, diffOf} from "./history.js";
 import {
-  badge, buttonLink, card, foldedCommands, form, link, pager, reveal, state, table, unknownPath,
+  badge, buttonLink, card, erasedMark, foldedCommands, form, link, pager, reveal, state, table, unknownPath,
 } from "./parts.js";
 import {decode} from "./route.js";
 
@@ -32,9 +32,9 @@ function crumbs({path, pinned}, {at}) {
  */
 function folder({path, pinned, names = [], next}, {at, after}) {
   const rows = names.map(name => [
-    link("files", {path: name.key, at, pinned, file: name.key === path ? "1" : undefined},
+    [link("files", {path: name.key, at, pinned, file: name.key === path ? "1" : undefined},
       tag(name.type === "directory" ? "span.folder" : "span.file",
-        decode(name.key.slice(path.length)) || "(empty name)")),
+        decode(name.key.slice(path.length)) || "(empty name)")), erasedMark(name)],
     name.type === "file" ? bytes(name.size) : name.type !== "directory" && badge("absent", name.type),
     tag("span.mono", name.mode || "default"), name.owner || "default", moment(name.time),
   ]);
@@ -50,17 +50,18 @@ function folder({path, pinned, names = [], next}, {at, after}) {
  * @param {Attributes} attributes
  * @param {Files} response
  */
-function file({key, type, size, mode, owner, time}, {content = "", withheld}) {
+function file({key, type, size, mode, owner, time}, {content = "", withheld, erasure}) {
   const lines = content.replace(/\n$/, "").split("\n");
   return [
     tag("p.legend.body", [type, bytes(size), mode && `mode ${mode}`, owner, moment(time)].filter(Boolean)
       .map(fact => tag("span", fact))),
-    withheld === "private" ? reveal(key)
-      : withheld ? tag("div.withheld", `This file is ${withheld === "large" ? "larger than 1 MiB" : "binary"}.`)
-        : !content ? tag("div.withheld", "It has no content.")
-          : element("div.patch.plain", {"tabindex": 0, "role": "group", "aria-label": "Content"},
-            lines.slice(0, LINES_MAX)
-              .map((line, index) => tag("div", tag("span", index + 1), tag("code", visible(line))))),
+    erasure ? tag("div.withheld", `The content of this version was ${erasure}.`)
+      : withheld === "private" ? reveal(key)
+        : withheld ? tag("div.withheld", `This file is ${withheld === "large" ? "larger than 1 MiB" : "binary"}.`)
+          : !content ? tag("div.withheld", "It has no content.")
+            : element("div.patch.plain", {"tabindex": 0, "role": "group", "aria-label": "Content"},
+              lines.slice(0, LINES_MAX)
+                .map((line, index) => tag("div", tag("span", index + 1), tag("code", visible(line))))),
     lines.length > LINES_MAX && tag("p.note", `These are the first ${LINES_MAX} of ${lines.length} lines.`),
   ];
 }
@@ -79,7 +80,7 @@ async function versions({path, revision}, context) {
       [change ? link("files", {path: change.key, at, file: "1"}, at) : at,
         entry === shown && [" ", badge("leader", "shown")]],
       moment(entry.time), [authorOf(entry), entry.message && ` ${entry.message}`],
-      [link("diff", diffOf(entry, path), entry.changes[0].kind),
+      [link("diff", diffOf(entry, path), entry.changes[0].kind), change && erasedMark(change),
         change && change.key !== path && tag("span.muted", ` as ${decode(change.key)}`)],
     ];
   });
@@ -104,10 +105,11 @@ function pinList(pins) {
  * @param {Params} params
  */
 function deletedList(path, {deleted, unlisted, next}, params) {
-  const rows = deleted.map(({key, at, entry}) => [
+  const rows = deleted.map(({key, at, isErased, entry}) => [
     link("files", {path: key, at: String(at)}, tag(key.endsWith("/") ? "span.folder" : "span.file",
       decode(key.length > path.length && path.endsWith("/") && key.startsWith(path) ? key.slice(path.length) : key))),
-    moment(entry.time), authorOf(entry), link("diff", {command: String(entry.revision), path: key}, "Undo"),
+    moment(entry.time), authorOf(entry),
+    erasedMark({isErased}) || link("diff", {command: String(entry.revision), path: key}, "Undo"),
   ]);
   return (rows.length > 0 || next || params.older) && card("Deleted", "Each name opens its last version",
     rows.length ? table(["Name.text", "Deleted.wide", "By.label", "Command.number"], rows)

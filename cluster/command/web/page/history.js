@@ -2,7 +2,9 @@
 import {request} from "./api.js";
 import {element, identified, tag} from "./dom.js";
 import {clock, counted, day, moment, number, visible} from "./format.js";
-import {badge, buttonLink, card, form, link, pager, remarks, state, undoCommand, unknownPath} from "./parts.js";
+import {
+  badge, buttonLink, card, erasedMark, form, link, pager, remarks, state, undoCommand, unknownPath,
+} from "./parts.js";
 
 /**
  * The diff is limited to the path of a filter, unless the files had another name then.
@@ -31,7 +33,7 @@ export const revisionsOf = ({first, revision}) =>
  * @param {Content} more stands for the changes that are not named
  */
 const changeList = (entry, more) => tag("ul.changes", entry.changes.map(change =>
-  tag("li", tag(`span.kind.${change.kind}`, change.kind), tag("span.mono", visible(change.text)))),
+  tag("li", tag(`span.kind.${change.kind}`, change.kind), tag("span.mono", visible(change.text), erasedMark(change)))),
 entry.count > entry.changes.length && tag("li.muted", more));
 
 /**
@@ -66,10 +68,10 @@ export function summaryOf({summary, count}) {
 /** @param {Command} command */
 function commandItem(command) {
   const params = {command: String(command.revision), path: command.path || undefined};
-  const summary = tag("summary", summaryOf(command),
+  const summary = tag("summary", summaryOf(command), erasedMark({isErased: command.changes.some(c => c.isErased)}),
     command.isPartial && tag("span.muted", " (one part of a long run)"));
   const details = tag("details.expandable", summary,
-    command.undo ? undoCommand(command.undo) : tag("p", link("diff", params, "Show the whole command, and its undo")),
+    undoCommand(command) || tag("p", link("diff", params, "Show the whole command, and its undo")),
     command.count > 1 && changeList(command, link("diff", params, `All ${number(command.count)} changes`)));
   // A command that is still running keeps its first revision.
   return identified(command.first, item(command, details, link("diff", params, revisionsOf(command))));

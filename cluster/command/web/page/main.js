@@ -78,7 +78,7 @@ function restorePosition() {
  * @param {AbortSignal} signal
  */
 async function load(status, signal) {
-  const revision = `${field(status, "revision")} ${field(status, "compacted")}`;
+  const revision = ["revision", "compacted", "erased"].map(name => field(status, name)).join(" ");
   // A view with everyMs is reloaded at that interval, and any other when the history has changed.
   if (loaded && (view.everyMs === undefined ? loaded.revision === revision : Date.now() < loaded.time + view.everyMs))
     return;

@@ -60,10 +60,17 @@ export const restoreCommands = commands => commands.map(({text, path, isDryRun, 
 export const foldedCommands = (summary, commands) =>
   commands.length > 0 && tag("details.restore", tag("summary", summary), restoreCommands(commands));
 
-/** @param {string} text */
-export const undoCommand = text => [
-  tag("p.muted", "To undo this, run the command on the member. It keeps what others have changed since:"),
-  command(text)];
+/**
+ * Offers the undo of a command, or says why there is none. Returns null if neither applies.
+ * @param {Command} entry
+ */
+export const undoCommand = ({undo, needsErased}) =>
+  needsErased ? tag("p.muted", "This cannot be undone, because old content was erased.")
+    : undo && [tag("p.muted", "To undo this, run the command on the member. It keeps what others have changed since:"),
+      command(undo)];
+
+/** @param {{isErased: boolean}} version */
+export const erasedMark = ({isErased}) => isErased && [" ", badge("absent", "erased")];
 
 /** @param {Remarks} response */
 export const remarks = ({warning}) => warning && tag("p.note", sentence(warning));

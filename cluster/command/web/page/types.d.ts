@@ -108,6 +108,8 @@ interface Change {
   kind: string;
   key: Key;
   text: string;
+  /** The content of the version that it has made or deleted. */
+  isErased: boolean;
 }
 
 interface Entry {
@@ -134,6 +136,8 @@ interface Command extends Entry {
   isPartial: boolean;
   /** The command that reverts it. */
   undo: string | null;
+  /** It cannot be undone, because old content is erased. */
+  needsErased: boolean;
 }
 
 /** What any response can say about its parameters. */
@@ -145,7 +149,7 @@ interface Remarks {
 
 interface Deleted extends Remarks {
   /** at: the last revision that has all of it. */
-  deleted: {key: Key; at: number; entry: Entry}[];
+  deleted: {key: Key; at: number; isErased: boolean; entry: Entry}[];
   unlisted?: number;
   next?: {revision: number; path: Key};
 }
@@ -192,6 +196,7 @@ interface Attributes {
   mode: string;
   owner: string;
   time: number | null;
+  isErased: boolean;
 }
 
 interface Pin {
@@ -212,6 +217,8 @@ interface Files {
   file?: Attributes;
   content?: string;
   withheld?: "private" | "large" | "binary";
+  /** Of an erased version: "erased by ..". It replaces content and withheld. */
+  erasure?: string;
   canDownload?: boolean;
 }
 
