@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cluster/command/audit_command.h"
+#include "cluster/command/history/erased.h"
 #include "cluster/command/pager.h"
 #include "cluster/command/publisher_join.h"
 #include "cluster/command/style.h"
@@ -246,7 +247,7 @@ int invocation_fail(struct invocation *invocation, enum err_code code, const str
                 "\"concordfs config set quota SIZE\"",
                 err->text[0] ? err->text : err_text(code));
     bool is_compacted =
-        code == ERR_COMPACTED && !strstr(err->text, "pin") && !strstr(err->text, "erased");
+        code == ERR_COMPACTED && !strstr(err->text, "pin") && !erased_is_cause(code, err);
     if ((!is_compacted && code != ERR_FUTURE) ||
         client_query_history(&invocation->client, &query, &result, &ignored) != ERR_OK)
         return cmd_fail_reading(invocation->command, code, &explained);
