@@ -13,6 +13,7 @@ enum { KIND_REPORT = PEER_KIND_OWN + 120, REPORT_SIZE = 13 };
 
 #define FLUSH_MAX_NS (10 * NS_PER_S) /* a longer one is no progress, and adds no more delay */
 #define FAR_SUCCESSOR_NS (50 * NS_PER_MS)
+#define DISTANT_LEADER_FACTOR 4
 #define FLUSH_HUNG_NS (2 * NS_PER_S)
 #define HAND_OVER_PAUSE_NS (10 * NS_PER_S)
 #define APPLY_MAX_NS (60 * NS_PER_S) /* a batch that takes longer hangs */
@@ -290,6 +291,23 @@ static void list_disk(struct listing *listing, const struct membership_member *m
     buf_append_format(&listing->text, ", a flush takes %" PRId64 " ms", flush_ns / NS_PER_MS);
 }
 
+/* Returns true if this voter and others that are far nearer than the leader are a majority. Only a
+ * follower can tell: the leader does not know the distances between the others. */
+static bool is_leader_distant(const struct common *common, const struct peer_status *leader)
+{
+    const struct raft_id_set *voters = &common->membership.configuration.voters;
+    size_t near = 1;
+    if (leader->id != common->leader || leader->link.distance_ns < FAR_SUCCESSOR_NS ||
+        !raft_id_set_contains(voters, common->identity.member_id))
+        return false;
+    for (size_t i = 0; i < voters->count; i++) {
+        struct peer_status peer;
+        near += common_hears(common, voters->ids[i], &peer) &&
+                peer.link.distance_ns < leader->link.distance_ns / DISTANT_LEADER_FACTOR;
+    }
+    return near > voters->count / 2;
+}
+
 static void list_link(struct listing *listing, const struct slowness *slowness,
                       const struct membership_member *member, int64_t now)
 {
@@ -297,7 +315,8 @@ static void list_link(struct listing *listing, const struct slowness *slowness,
     if (!common_hears(slowness->common, member->id, &peer))
         return;
     uint64_t out = slow_rate(&peer.link, now), in = report_of(slowness, member->id).rate;
-    bool is_far = peer.link.round_trip_ns >= NAMED_ROUND_TRIP_NS;
+    bool is_distant_leader = is_leader_distant(slowness->common, &peer);
+    bool is_far = is_distant_leader || peer.link.round_trip_ns >= NAMED_ROUND_TRIP_NS;
     if (!out && !in && !is_far)
         return;
     list_member(listing, member);
@@ -308,6 +327,10 @@ static void list_link(struct listing *listing, const struct slowness *slowness,
     if (is_far)
         buf_append_format(&listing->text, ", a round trip takes %" PRId64 " ms",
                           peer.link.round_trip_ns / NS_PER_MS);
+    if (is_distant_leader)
+        buf_append_format(&listing->text,
+                          ", and it leads, which \"concordfs member transfer %s\" cures",
+                          slowness->common->identity.name);
 }
 
 /* Shows a listing once its members have differed from the last one's for a while, and releases it.

@@ -130,6 +130,42 @@ static void distant_strict_mounts_are_advised(void **state)
     assert_false(advises_after(follower(1), 1, true));
 }
 
+static bool advises_transfer(struct sim_host *host)
+{
+    static struct kv_status status;
+    kv_status_get(node_kv(host->node), &status);
+    const char *notice = status.notices[KV_NOTICE_SLOW_LINK];
+    return notice && strstr(notice, "member transfer");
+}
+
+static void move_away(const struct sim_host *host)
+{
+    uint64_t id = (uint64_t)(host - hosts) + 1;
+    for (uint64_t other = 1; other <= HOSTS; other++) {
+        if (other == id)
+            continue;
+        sim_net_slow_link(net, id, other, (struct sim_net_rate){0}, 40 * NS_PER_MS);
+        sim_net_slow_link(net, other, id, (struct sim_net_rate){0}, 40 * NS_PER_MS);
+    }
+    run_for(15 * NS_PER_S);
+}
+
+static void only_a_distant_leader_is_to_be_replaced(void **state)
+{
+    (void)state;
+    move_away(follower(1));
+    assert_false(advises_transfer(follower(1)));
+    assert_false(advises_transfer(follower(2)));
+    set_distance(80 * NS_PER_MS);
+    assert_false(advises_transfer(follower(2)));
+    set_distance(0);
+    move_away(await_leader());
+    assert_true(advises_transfer(follower(1)));
+    assert_true(advises_transfer(follower(2)));
+    set_distance(0);
+    assert_false(advises_transfer(follower(1)));
+}
+
 static void slow_disks_and_elections_cause_no_advice(void **state)
 {
     (void)state;
@@ -279,6 +315,7 @@ int main(void)
         CLUSTER_TEST(other_reads_do_not_use_the_lease),
         CLUSTER_TEST(results_are_reused_only_under_a_lease_and_at_their_revision),
         CLUSTER_TEST(distant_strict_mounts_are_advised),
+        CLUSTER_TEST(only_a_distant_leader_is_to_be_replaced),
         CLUSTER_TEST(slow_disks_and_elections_cause_no_advice),
         CLUSTER_TEST(a_dead_holder_delays_writes_until_its_grant_ends),
         CLUSTER_TEST(an_idle_reader_delays_no_write),
