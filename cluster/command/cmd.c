@@ -185,7 +185,7 @@ int cmd_run(const struct command *const *table, int argc, char **argv)
     const char *hint = find_other_name(argv[0]);
     if (!hint)
         hint = suggestion_text(&suggestion);
-    terminal_print_line(stderr, "concordfs: unknown command: \"%.*s\"%s; \"concordfs --help\" lists them all",
+    terminal_print_line(stderr, "concordfs: unknown command: \"%.*s\"%s; \"concordfs help all\" lists them all",
                         (int)suggestion.typed.size, argv[0],
                         is_option && !*hint ? " (options follow the command)" : hint);
     return CMD_USAGE;
@@ -196,11 +196,12 @@ static const char *const group_titles[CMD_GROUP_COUNT] = {
     [CMD_GROUP_HISTORY] = "History",
     [CMD_GROUP_MEMBERS] = "Members",
     [CMD_GROUP_HOSTS] = "Client mounts",
+    [CMD_GROUP_RECOVERY] = "Backup and recovery",
+    [CMD_GROUP_MONITORING] = "Monitoring",
     [CMD_GROUP_KEYS] = "Keys",
     [CMD_GROUP_COORDINATION] = "Coordination",
     [CMD_GROUP_ACCESS] = "Authentication",
-    [CMD_GROUP_RECOVERY] = "Backup and recovery",
-    [CMD_GROUP_MONITORING] = "Monitoring and diagnosis",
+    [CMD_GROUP_DIAGNOSIS] = "Diagnosis",
 };
 
 static void list_group(const struct command *const *table, enum cmd_group group)
@@ -211,15 +212,15 @@ static void list_group(const struct command *const *table, enum cmd_group group)
         if (row->group != group)
             continue;
         if (!has_title)
-            printf("\n%s:\n", group_titles[group]);
+            printf("%s:\n", group_titles[group]);
         has_title = true;
         printf("  %-*s  %-*s  %s\n", NAME_WIDTH, row->name, ARGUMENTS_WIDTH, row->arguments,
                row->summary);
     }
 }
 
-void cmd_list(const struct command *const *table)
+void cmd_list(const struct command *const *table, bool wants_all)
 {
-    for (enum cmd_group group = 0; group < CMD_GROUP_COUNT; group++)
+    for (enum cmd_group group = 0; group < (wants_all ? CMD_GROUP_COUNT : CMD_GROUP_KEYS); group++)
         list_group(table, group);
 }

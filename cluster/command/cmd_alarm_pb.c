@@ -96,5 +96,5 @@ static const struct rpc_command_action actions[] = {
     {"disarm", "", 0, 0, NULL, NULL, NULL, disarm},
 };
 
-COMMAND(alarm, CMD_GROUP_MONITORING, "list|disarm", "list or clear the alarms that block writes",
+COMMAND(alarm, CMD_GROUP_DIAGNOSIS, "list|disarm", "list or clear the alarms that block writes",
         help, rpc_command_rows, RPC_COMMAND(actions));

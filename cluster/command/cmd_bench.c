@@ -150,7 +150,7 @@ static int bench_main(void *state, struct command_line *line)
     return run(load);
 }
 
-COMMAND(bench, CMD_GROUP_MONITORING, "put|get|range|txn|..", "measure a server of the etcd API",
+COMMAND(bench, CMD_GROUP_DIAGNOSIS, "put|get|range|txn|..", "measure a server of the etcd API",
         help, options, bench_main,
         CMD_DEFAULTS(struct load_options, .endpoints = "127.0.0.1:2379", .clients = 1,
                      .total = 10000, .keys = 10000, .value_size = 256, .prefix = "/bench/",

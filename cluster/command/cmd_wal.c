@@ -68,6 +68,6 @@ static int wal_main(void *state, struct command_line *line)
     return line->action < 0 ? cmd_usage("wal", "\"dump\" is missing") : dump(*(const char **)state);
 }
 
-COMMAND(wal, CMD_GROUP_MONITORING, "dump [DIR]", "print the records of a member's log", help,
+COMMAND(wal, CMD_GROUP_DIAGNOSIS, "dump [DIR]", "print the records of a member's log", help,
         options, wal_main, CMD_STATE(const char *), CMD_ACTIONS(actions), CMD_PLACE,
         .unknown_action = "\"dump\" is missing; unknown action");

@@ -175,6 +175,8 @@ int completion_print(const struct command *const *table, int count, char **words
             completion.command = *table;
     if (count <= 1)
         buf_append(&completion.candidates, BYTES_LITERAL("help --help --version"));
+    else if (wants_command)
+        buf_append(&completion.candidates, BYTES_LITERAL("all"));
     else if (completion.command)
         offer_arguments(&completion, count, words);
     print(&completion, count ? words[count - 1] : "");

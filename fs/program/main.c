@@ -17,18 +17,19 @@ static const struct command *const commands[] = {&cmd_mount,       &cmd_umount, 
                                                  &cmd_conflicts,   &cmd_web,    HISTORY_COMMANDS,
                                                  &cmd_snapshot,    CLUSTER_COMMANDS, &cmd_config, NULL};
 
-static int print_help(void)
+/* Without wants_all, it fits on a screen of 45 lines. */
+static int print_help(bool wants_all)
 {
-    printf("usage: concordfs COMMAND [ARGUMENTS]\n\n"
+    printf("usage: concordfs COMMAND [ARGUMENTS]\n"
            "Replicated filesystem with a snapshot of every revision.\n\n"
            "First steps:\n"
            "  $ mkdir ~/cfg && concordfs mount ~/cfg   # create a cluster of one member\n"
            "  $ echo hello > ~/cfg/note                # every change is a revision\n"
-           "  $ concordfs log ~/cfg                    # list the changes\n");
-    cmd_list(commands);
-    printf("\n\"concordfs help COMMAND\" or \"concordfs COMMAND --help\" describes one command.\n"
-           "Manual pages: concordfs(8) for commands and options, concordfs(7) for the filesystem,\n"
-           "concordfs-sync(8) and concordfs-rollout(8) for those two commands.\n");
+           "  $ concordfs log ~/cfg                    # list the changes\n\n");
+    cmd_list(commands, wants_all);
+    printf("\n\"concordfs help COMMAND\" describes one%s\n"
+           "Manual pages: concordfs(8), concordfs(7), concordfs-sync(8), concordfs-rollout(8).\n",
+           wants_all ? " command." : "; \"concordfs help all\" adds keys, locks, users and diagnosis.");
     return cmd_finish("help", CMD_OK);
 }
 
@@ -36,7 +37,9 @@ static int print_help(void)
 static int print_help_of(char *topic)
 {
     if (!topic || topic[0] == '-' || !strcmp(topic, "help") || !strcmp(topic, "version"))
-        return print_help();
+        return print_help(false);
+    if (!strcmp(topic, "all"))
+        return print_help(true);
     char option[] = "--help";
     return cmd_run(commands, 2, (char *[]){topic, option, NULL});
 }
@@ -52,7 +55,7 @@ int main(int argc, char **argv)
     if (strcmp(name, "mount.concordfs") == 0 || strcmp(name, "mount.fuse.concordfs") == 0)
         return cmd_execute(&cmd_mount_helper, argc, argv);
     if (argc < 2)
-        return print_help(), CMD_USAGE;
+        return print_help(false), CMD_USAGE;
     if (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help"))
         return print_help_of(argv[2]);
     if (!strcmp(argv[1], "--version") || !strcmp(argv[1], "version")) {

@@ -504,7 +504,7 @@ static int list_table(int argc, char **argv)
 {
     (void)argc;
     (void)argv;
-    cmd_list(table);
+    cmd_list(table, true);
     return CMD_OK;
 }
 
@@ -513,7 +513,7 @@ static void test_the_table_is_listed_and_an_unknown_word_refused(void **state)
     struct said said = run_with(NULL, list_table, BYTES_EMPTY, no_words);
     (void)state;
     assert_non_null(strstr(
-        said.out, "\nKeys:\n  get        KEY [END]                   print keys and their values\n"));
+        said.out, "Keys:\n  get        KEY [END]                   print keys and their values\n"));
     assert_null(strstr(said.out, "Filesystem:")); /* this table has no such command */
     said_free(&said);
     assert_says(NULL, run_table, CMD_USAGE, "", WORDS(W("gett")));
