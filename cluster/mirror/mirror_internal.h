@@ -83,7 +83,7 @@ struct mirror {
     bool is_broken;         /* the current copy can only be read */
     bool adopts_next;       /* the next seed may be of any cluster and revision */
     bool is_held, is_stopping;
-    bool keeps_piece_ids;  /* copy_keep_piece_ids, for each seed */
+    bool keeps_piece_ids;  /* copy_keep_piece_ids, for each new copy */
     bool keeps_history;    /* copy_keep_history, likewise */
     uint64_t change_count; /* of revisions and seeds since the opening; a jump counts as two */
     struct err problem, fault;

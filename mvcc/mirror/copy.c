@@ -663,9 +663,9 @@ enum err_code copy_apply(struct copy *copy, const struct feed_item *item, struct
     return code;
 }
 
-void copy_keep_piece_ids(struct copy *copy)
+void copy_keep_piece_ids(struct copy *copy, bool keeps)
 {
-    copy->keeps_piece_ids = true;
+    copy->keeps_piece_ids = keeps;
 }
 
 void copy_keep_history(struct copy *copy)

@@ -47,9 +47,9 @@ kv_rev copy_files_revision(const struct copy *copy);
 /* Returns true if not even a jump can continue it (feed_source.is_pinned). */
 bool copy_needs_seed(const struct copy *copy);
 
-/* Declares that the feed comes from another copy, whose pieces have their final ids. Both copies
- * can then continue with the feed of the source. */
-void copy_keep_piece_ids(struct copy *copy);
+/* Declares whether the next items come from another copy, whose pieces have their final ids, or
+ * from the source. A copy may change between the two. */
+void copy_keep_piece_ids(struct copy *copy, bool keeps);
 /* Declares that nobody is shown the copy. A jump then compacts nothing, so it can be passed on.
  * The history also gets its deletions of absent keys, for the times of their folders. */
 void copy_keep_history(struct copy *copy);

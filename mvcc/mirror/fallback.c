@@ -51,7 +51,7 @@ static enum err_code run_transfer(const struct transfer *transfer, struct err *e
     struct history_query query = {.kind = HISTORY_FEED, .feed = &feed};
     struct buf key = {0};
     enum err_code code = ERR_OK;
-    copy_keep_piece_ids(transfer->to);
+    copy_keep_piece_ids(transfer->to, true);
     while (!code && !copy_label(transfer->to)->is_complete) {
         struct kv_request request = {.kind = KV_HISTORY_QUERY, .query = &query};
         code = store_read(copy_store(transfer->from), &request, 0);

@@ -33,7 +33,7 @@ enum err_code fallback_erase(struct mirror_slots *slots, struct err *err) MUST_U
 enum err_code fallback_find(struct mirror_slots *slots, const struct copy *current,
                             struct fallback_span *ret, struct err *err) MUST_USE;
 /* Completes the new copy seed with its files, durably. Those that differ from current get the
- * revision of seed, and the time now. */
+ * revision of seed, and the time now. Call copy_keep_piece_ids before seed takes further items. */
 enum err_code fallback_restore(struct mirror_slots *slots, struct copy *current, struct copy *seed,
                                kv_time now, struct err *err) MUST_USE;
 

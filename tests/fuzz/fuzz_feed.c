@@ -29,7 +29,7 @@ static void apply(struct bytes message, bool is_seed, bool is_checked)
     struct copy *copy;
     CHECK(copy_create(&copy, backend_memory_lone(), &label, NULL) == ERR_OK);
     if (is_checked) {
-        copy_keep_piece_ids(copy);
+        copy_keep_piece_ids(copy, true);
         copy_keep_history(copy);
     }
     enum err_code code = is_seed ? ERR_OK : copy_apply(copy, &item, NULL);

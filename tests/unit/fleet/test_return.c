@@ -8,6 +8,7 @@
 
 #include "cluster/mirror/mirror_internal.h"
 #include "proto/meta.h"
+#include "proto/pieces.h"
 #include "proto/rollout.h"
 #include "tests/sim/door/sim_worker.h"
 #include "tests/sim/mirror/host.h"
@@ -345,6 +346,38 @@ static void the_undo_after_a_return_without_a_member_needs_no_seed(void **state)
     undo_and_expect_seeds(0);
 }
 
+/* The feed sends each extent by itself, so the copy must give the two an id each. */
+static void a_file_in_pieces_can_follow_a_return_without_a_member(void **state)
+{
+    (void)state;
+    enum { LEASE = 1, PIECE = 7 };
+    struct buf list = {0};
+    uint64_t last_id = 0;
+    cut_off();
+    expect_return_after(FIRST_S);
+    end_attempt(false);
+    piece_list_append(&list, &last_id, &(struct piece_extent){PIECE, .offset = 0, .size = 3});
+    piece_list_append(&list, &last_id, &(struct piece_extent){PIECE, .offset = 4, .size = 3});
+    struct store_result result = {0};
+    struct entry_request grant = {.kind = ENTRY_LEASE_GRANT, .lease = {.id = LEASE, .ttl_s = 60}};
+    struct kv_op puts[] = {{.kind = KV_OP_PUT,
+                            .put = {.key = piece_key(PIECE, &result.arena),
+                                    .value = BYTES_LITERAL("one two"),
+                                    .lease = LEASE}},
+                           {.kind = KV_OP_PUT,
+                            .put = {.key = BYTES_LITERAL(FOLDER "large"),
+                                    .value = buf_bytes(&list),
+                                    .is_list = true}}};
+    kv_direct_apply(&member, entry_request_encode(&grant), &result);
+    for (size_t i = 0; i < ARRAY_COUNT(puts); i++)
+        kv_direct_other_txn(&member, &(struct kv_txn){.success = &puts[i], .success_count = 1});
+    reconnect();
+    undo_and_expect_seeds(0);
+    expect_file(FOLDER "large", "onetwo");
+    buf_release(&list);
+    arena_release(&result.arena);
+}
+
 static void a_return_from_another_history_is_followed_by_a_seed(void **state)
 {
     (void)state;
@@ -577,6 +610,7 @@ int main(void)
         TEST(a_way_back_keeps_a_listed_host_also_on_a_new_member),
         TEST(a_return_and_the_undo_need_no_seed),
         TEST(the_undo_after_a_return_without_a_member_needs_no_seed),
+        TEST(a_file_in_pieces_can_follow_a_return_without_a_member),
         TEST(a_return_from_another_history_is_followed_by_a_seed),
         TEST(an_old_member_follows_a_return_jump_with_a_seed),
         TEST(the_return_of_an_old_member_is_followed_by_a_seed),
