@@ -70,7 +70,8 @@ static size_t find_wave_room(const struct census *census)
     /* A host of an earlier wave is pending again if the change has cut it off. */
     if (census->roles[ROLE_PENDING] && !is_promoted)
         return 0;
-    struct wave_times times = {census->clock->began_ms, census->clock->admitted_ms};
+    struct wave_times times = {census->clock->began_ms, census->clock->admitted_ms,
+                               census->clock->troubled_ms};
     return waves_count_changing(input, times) ? 0 : waves_size(input);
 }
 

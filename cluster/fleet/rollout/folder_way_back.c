@@ -1,6 +1,7 @@
 /* Stores the way back from an attempt that has ended under a limit (rollout_way_back). waves.h
  * decides whom it releases. It runs beside the state of the folder, so that the undo need not wait:
  * a later save could prevent that. */
+#include "cluster/fleet/rollout/census.h"
 #include "cluster/fleet/rollout/folder_internal.h"
 #include "cluster/fleet/rollout/waves.h"
 #include "proto/base/hash.h"
@@ -57,10 +58,13 @@ void folder_work_way_back(struct work *work)
     }
     if (!input.roster)
         return;
-    folder_observe(work, &folder->wave,
-                   hash_bytes((uint64_t)input.admitted.target, input.admitted.wave));
-    waves_go_back(&input, (struct wave_times){folder->created_ms, folder->wave.since_ms},
-                  &decision);
+    /* With the target in them, the timers restart for each way back. */
+    uint64_t target = (uint64_t)input.admitted.target;
+    folder_observe(work, &folder->wave, hash_bytes(target, input.admitted.wave));
+    folder_observe(work, &folder->troubled, hash_u64(target) + census_sum_troubled(&input));
+    struct wave_times times = {folder->created_ms, folder->wave.since_ms,
+                               folder->troubled.since_ms};
+    waves_go_back(&input, times, &decision);
     if (decision.is_over)
         folder_end_way_back(work);
     else

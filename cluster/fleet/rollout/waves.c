@@ -92,21 +92,32 @@ static bool is_within_patience(const struct steps_input *input, struct wave_time
     return since_ms >= input->roster->now_ms - STEPS_PATIENCE_MS || may_lack_reports(input, times);
 }
 
-static bool is_wave_recent(const struct steps_input *input, struct wave_times times)
+static bool is_silent(const struct steps_input *input, struct wave_times times,
+                      const struct roster_host *host)
 {
-    return input->roster->now_ms - times.wave_ms <= WAVES_START_MS;
+    const struct presence *presence = &host->presence;
+    return !presence->is_connected && !is_within_patience(input, times, presence->seen_ms);
+}
+
+/* Returns true if the host may yet begin its change. A new problem may only be the one that ended
+ * its last connection. With a lasting one, such as a full disk, it keeps reconnecting, and so never
+ * falls silent. */
+static bool is_awaited(const struct steps_input *input, struct wave_times times,
+                       const struct roster_host *host)
+{
+    bool has_lasting_problem = presence_problem(&host->presence)[0] &&
+                               !is_within_patience(input, times, times.troubled_ms);
+    return !is_silent(input, times, host) && !has_lasting_problem &&
+           input->roster->now_ms - times.wave_ms <= WAVES_START_MS;
 }
 
 static bool is_changing(const struct steps_input *input, struct wave_times times,
                         const struct roster_host *host)
 {
-    if (!host || has_result(input, host))
+    if (!host || has_result(input, host) || is_silent(input, times, host))
         return false;
-    const struct presence *presence = &host->presence;
-    if (!presence->is_connected && !is_within_patience(input, times, presence->seen_ms))
-        return false;
-    return is_wave_recent(input, times) ||
-           (presence->entry && presence->entry->report.hook.is_running);
+    const struct report_entry *entry = host->presence.entry;
+    return is_awaited(input, times, host) || (entry && entry->report.hook.is_running);
 }
 
 size_t waves_count_changing(const struct steps_input *input, struct wave_times times)
@@ -145,16 +156,6 @@ static bool is_released_at_once(const struct steps_input *input, struct wave_tim
 static bool can_return(const struct roster_host *host)
 {
     return host->presence.is_connected && !presence_problem(&host->presence)[0];
-}
-
-/* For a host that cannot return now. The first report on a connection still has the problem that
- * ended the last one. A host that keeps reconnecting is not awaited for ever. */
-static bool is_awaited(const struct steps_input *input, struct wave_times times,
-                       const struct roster_host *host)
-{
-    const struct presence *presence = &host->presence;
-    int64_t since_ms = presence->is_connected ? presence->entry->connected_ms : presence->seen_ms;
-    return is_within_patience(input, times, since_ms) && is_wave_recent(input, times);
 }
 
 /* Divides the listed hosts into the next wave and the rest. */

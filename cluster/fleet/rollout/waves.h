@@ -5,7 +5,8 @@
  *   W1  A wave has at most waves_size hosts, and begins when no host of the last one is changing.
  *       That also holds where the direction turns.
  *   W2  A host is changing until its commands have a result, good or bad. It loses its place after
- *       STEPS_PATIENCE_MS of silence, or if no command runs WAVES_START_MS after its wave began.
+ *       STEPS_PATIENCE_MS of silence. Unless a command runs, it also does after so long with a
+ *       problem, and WAVES_START_MS after its wave began.
  *
  * On a way back (rollout_way_back):
  *
@@ -37,8 +38,9 @@
 
 /* Monotonic ms. */
 struct wave_times {
-    int64_t watched_ms; /* since when this leader has watched the hosts */
-    int64_t wave_ms;    /* since when it has known the stored wave */
+    int64_t watched_ms;  /* since when this leader has watched the hosts */
+    int64_t wave_ms;     /* since when it has known the stored wave */
+    int64_t troubled_ms; /* since when census_sum_troubled has been the same */
 };
 
 /* These need no input->extent. input->admitted is the stored list, also on a way back. */

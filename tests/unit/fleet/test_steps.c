@@ -1110,7 +1110,8 @@ static void a_host_with_a_problem_delays_only_its_own_wave(void **state)
     assert_int_equal(advance(fleet), 3);
     report(fleet, 1, TARGET, HOOK_SUCCEEDED);
     strcpy(fleet->entries[0].report.problem, "no space");
-    fleet->now_ms += WAVES_START_MS + 1;
+    assert_int_equal(advance(fleet), 3);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
     assert_int_equal(advance(fleet), 0xf);
     report(fleet, 2, TARGET, HOOK_SUCCEEDED);
     report(fleet, 3, TARGET, HOOK_SUCCEEDED);
@@ -1397,6 +1398,27 @@ static void absent_hosts_go_back_last(void **state)
     assert_false(rollout_is_going_back(&fleet->record));
 }
 
+/* A host with a full disk fails on each connection, so it is never silent for long. */
+static void a_lasting_problem_delays_a_way_back_no_longer_than_silence(void **state)
+{
+    struct fleet *fleet = *state;
+    turn_back(fleet, 4);
+    assert_int_equal(go_back(fleet), 0xe);
+    for (size_t i = 0; i <= 3; i++)
+        strcpy(fleet->entries[i].report.problem, "no space");
+    fleet->times.troubled_ms = fleet->now_ms;
+    fleet->now_ms += STEPS_PATIENCE_MS;
+    assert_int_equal(go_back(fleet), 0xe);
+    fleet->now_ms++;
+    disconnect(fleet, 1);
+    fleet->entries[2].connected_ms = fleet->now_ms;
+    fleet->entries[0].report.hook.is_running = true;
+    assert_int_equal(go_back(fleet), 0xe);
+    fleet->entries[0].report.hook.is_running = false;
+    go_back(fleet);
+    assert_false(rollout_is_going_back(&fleet->record));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1473,6 +1495,7 @@ int main(void)
         WITH_FLEET(an_old_stop_or_failure_releases_no_host),
         WITH_FLEET(a_host_loses_its_place_on_the_way_back),
         WITH_FLEET(absent_hosts_go_back_last),
+        WITH_FLEET(a_lasting_problem_delays_a_way_back_no_longer_than_silence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
