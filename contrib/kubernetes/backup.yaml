@@ -1,4 +1,5 @@
 # Saves a backup every night on a volume of its own, verifies it, and keeps the last 14. Set the image that has kubectl and sh.
+# It runs "kubectl exec" in a member's pod, with a Role that allows nothing else. If it fails, see the log of "save" or "verify".
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,4 +1,5 @@
 # Three members. kubernetes.md explains how to install, use and repair them.
+# They find each other by DNS name, so their addresses may change at any time.
 apiVersion: v1
 kind: Service
 metadata:
@@ -105,6 +106,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 300
+          # This ignores the quorum, because restarting a healthy member would not bring the others back.
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10

@@ -1,4 +1,5 @@
 # Lets hosts and pipelines outside Kubernetes reach the members, at port 30382 of each node. The type LoadBalancer works too.
+# Invitations also have the members' internal names, so a host may log that it cannot resolve one before it tries the next address.
 apiVersion: v1
 kind: Service
 metadata:
