@@ -5,7 +5,7 @@ tests_bench_bench_fs_LDADD = -lpthread
 tests_bench_empty_fuse_SOURCES = tests/bench/empty_fuse.c
 tests_bench_empty_fuse_CFLAGS = $(AM_CFLAGS) $(FUSE_CFLAGS)
 tests_bench_empty_fuse_LDADD = libfs.a libproto.a libbase.a $(FUSE_LIBS)
-EXTRA_DIST += tests/bench/aged.sh tests/bench/bench.sh
+EXTRA_DIST += tests/bench/README.md tests/bench/aged.sh tests/bench/bench.sh
 
 .PHONY: bench
 bench: concordfs tests/bench/bench_fs tests/bench/empty-fuse
