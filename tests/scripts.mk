@@ -100,6 +100,7 @@ LONG_TESTS = \
 	tests/mount/86-no-quorum.sh \
 	tests/mount/86-failed-close.sh \
 	tests/script/guide-monitoring \
+	tests/script/guide-fleet \
 	tests/script/guide-distribute \
 	tests/mount/77-whole-files.sh \
 	tests/mount/85-remount.sh \

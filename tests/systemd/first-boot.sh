@@ -13,7 +13,7 @@ must useradd -m -p '*' guest
 must ssh-keygen -q -t ed25519 -N '' -f /root/key
 write /home/guest/.ssh/authorized_keys <"${root:?}/root/key.pub"
 configure_nginx
-bind_to_mount nginx nginx
+copy_from_guide /etc/systemd/system/nginx.service.d/concordfs.conf
 copy_from_guide /etc/concordfs/ssh.conf
 copy_from_guide /etc/systemd/system/ssh.service.d/concordfs.conf
 copy_from_guide /etc/systemd/system/concordfs-mount@ssh.service.d/reload.conf

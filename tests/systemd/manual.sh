@@ -122,8 +122,8 @@ for host in c b a; do boot_with_source $host; done
 for host in a b c; do until_true "the file on $host" has_line $host app/app.conf 'port = 8080'; done
 until_true "the bind on a" on a 'grep -x "port = 8080" /etc/app/app.conf'
 ends 0 on a 'umount /etc/app'
-ends 0 on c 'echo rebooted >/mnt/cfg/note'
-for host in a b laptop; do until_true "a new save on $host" has_line $host note rebooted; done
+ends 0 on c 'echo rebooted >/mnt/cfg/app/note'
+for host in a b laptop; do until_true "a new save on $host" has_line $host app/note rebooted; done
 
 say "a unit warns if the data was not moved"
 ends 0 on b 'mkdir /mnt/new && echo MOUNTPOINT=/mnt/new >/etc/concordfs/new.conf && systemctl start concordfs-mount@new'
@@ -131,7 +131,7 @@ until_true "the warning" journal_has concordfs-mount@new warning 'already has on
 
 say "uninstalling"
 ends 0 on checkout 'sudo concordfs umount /mnt/cfg && sudo make -C build uninstall'
-ends 0 on laptop "concordfs umount /mnt/cfg && rm -r $older && concordfs-*/install --remove"
+ends 0 on laptop "concordfs umount /mnt/cfg/app && rm -r $older && concordfs-*/install --remove"
 for host in a laptop; do silent "files left on $host" on $host 'find /usr/local /sbin/ -path "*concordfs*" ! -type d'; done
 
 say "an installation elsewhere leaves /sbin alone, and none touches the helper of a package"

@@ -19,7 +19,7 @@ from_guide() {
     awk -v path="$1" '
         /^```/ { if (found) { printf "%s", block; exit } block = ""; next }
         $1 == "#" && ($2 == path || $2 == path ";") { found = 1; next }
-        { block = block $0 "\n" }' "$SRCDIR"/contrib/doc/{deploy,services,distribute,sync}.md | grep .
+        { block = block $0 "\n" }' "$SRCDIR"/contrib/doc/{deploy,services,fleet,distribute,sync}.md | grep .
 }
 copy_from_guide() { from_guide "$1" | write "$1"; }
 
@@ -29,7 +29,7 @@ bind_to_mount() {
         write "/etc/systemd/system/$1.service.d/concordfs.conf"
 }
 
-# Configures concordfs-mount@nginx as in the guide, which also has the command that disables nginx's default site.
+# Configures concordfs-mount@nginx as in fleet.md, and disables nginx's default site as in distribute.md.
 configure_nginx() {
     local disable
     # shellcheck disable=SC2016
