@@ -303,7 +303,7 @@ static void write_certificate_warning(const struct member *member, const struct 
         status_write_text(to, STATUS_CERTIFICATE,
                           "this member has \"--peer-ca none\", so it requires no certificate from "
                           "the others: finish adding or removing the certificates, as in "
-                          "security.md");
+                          "certificates.md");
     }
 }
 
