@@ -1,33 +1,32 @@
 // The view "Cluster".
-import {field, request} from "./api.js";
+import {Latest, field} from "./api.js";
 import {element, tag} from "./dom.js";
-import {bytes, clock, counted, duration, moment, number} from "./format.js";
+import {bytes, clock, counted, duration, moment, number, sentence} from "./format.js";
 import {SAMPLED_MS, metric, samples} from "./metrics.js";
-import {badge, card, command, remedies, table} from "./parts.js";
+import {badge, card, command, remedies, state, table, unknown} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
 import {problemsOfHosts, problemsOfRollouts} from "./problems.js";
 import {address} from "./route.js";
 
-const HOSTS_EVERY_MS = 5000, HOSTS_WAIT_MS = 700;
+const HOSTS_EVERY_MS = 5000;
 const SPANS = [{name: "hour", stepS: 60}, {name: "day", stepS: 1440}, {name: "month", stepS: 43200}];
 
-/** The last response to "hosts". It takes seconds while a member is silent, so the view waits only briefly. */
-const fleet = {hosts: /** @type {Host[]} */ ([]), rollouts: /** @type {Rollout[]} */ ([]), dueAt: 0};
+// The problems of the status must appear even if these fail, or take seconds, as "hosts" does while a member is silent.
+const fleet = new Latest("hosts", HOSTS_EVERY_MS), saved = new Latest("activity", 0);
 
-/** @param {Context} context */
-async function refreshHosts(context) {
-  if (!field(context.status, "quorum")) {
-    Object.assign(fleet, {hosts: [], rollouts: [], dueAt: 0});
-    return;
-  }
-  if (Date.now() < fleet.dueAt)
-    return;
-  // No second request starts while this one runs.
-  fleet.dueAt = Infinity;
-  const done = request("hosts", {}, context).then(
-    ({hosts, rollouts}) => Object.assign(fleet, {hosts, rollouts, dueAt: Date.now() + HOSTS_EVERY_MS}),
-    () => Object.assign(fleet, {hosts: [], rollouts: [], dueAt: 0}));
-  await Promise.race([done, new Promise(resolve => setTimeout(resolve, HOSTS_WAIT_MS))]);
+/**
+ * Returns why hosts may have problems that the view does not show, or nothing.
+ * @param {Status} status
+ */
+function doubtAboutHosts(status) {
+  if (!field(status, "quorum"))
+    return "The hosts are not known without a quorum.";
+  if (fleet.error)
+    return `The hosts are not known. ${sentence(fleet.error)}`;
+  if (!fleet.response || !fleet.isCurrent())
+    return "The hosts are not known yet. The member has not listed them.";
+  const silent = fleet.response.silent.split("\n").filter(Boolean);
+  return silent.length > 0 && `Some hosts may not be known. ${silent.map(sentence).join(" ")}`;
 }
 
 /**
@@ -39,14 +38,24 @@ function headline(text) {
   return [tag("strong", text.slice(0, end)), text.slice(end)];
 }
 
-/** @param {Problem[]} problems */
-function summary(problems) {
-  if (!problems.length)
-    return tag("p.healthy", tag("strong", "Healthy."), " All members respond, and there is no alarm.");
-  return tag("ul.problems", problems.map(problem => tag(problem.isUrgent ? "li.urgent" : "li",
-    tag("p", headline(problem.text), " ", problem.link && [element("a", {href: problem.link}, "Show them."), " "],
-      problem.advice),
-    problem.command && command(problem.command), remedies(problem.remedies || []))));
+/** @param {Problem} problem */
+const problemItem = problem => tag(problem.isUrgent ? "li.urgent" : "li",
+  tag("p", headline(problem.text), " ", problem.link && [element("a", {href: problem.link}, "Show them."), " "],
+    problem.advice),
+  problem.command && command(problem.command), remedies(problem.remedies || []));
+
+/**
+ * @param {Status} status
+ * @param {Host[]} hosts
+ * @param {Rollout[]} rollouts
+ */
+function summary(status, hosts, rollouts) {
+  const problems = [...status.problems, ...problemsOfHosts(status, hosts), ...problemsOfRollouts(rollouts)];
+  const doubt = doubtAboutHosts(status);
+  return tag("div.summary",
+    tag("ul.problems", problems.map(problemItem)),
+    doubt ? unknown(headline(doubt))
+      : !problems.length && tag("p.healthy", headline("Healthy. All members respond, and there is no alarm.")));
 }
 
 /** @param {Status} status */
@@ -57,15 +66,18 @@ function lastBackup(status) {
   return element("span", {title: moment(time)}, ageMs < 2000 ? "now" : `${duration(ageMs)} ago`);
 }
 
-/** @param {Status} status */
-function figures(status) {
+/**
+ * @param {Status} status
+ * @param {Host[]} hosts
+ */
+function figures(status, hosts) {
   const leader = status.members.find(member => member.isLeader);
   const present = status.members.filter(member => !member.isMissing).length;
-  const applied = fleet.hosts.filter(host => host.state === "applied").length;
+  const applied = hosts.filter(host => host.state === "applied").length;
   return tag("dl.figures", [
     ["Leader", leader && field(status, "quorum") ? leader.name : "none"],
     ["Members up", `${present} of ${status.members.length}`],
-    ["Hosts up to date", fleet.hosts.length ? `${number(applied)} of ${number(fleet.hosts.length)}` : "–"],
+    ["Hosts up to date", hosts.length ? `${number(applied)} of ${number(hosts.length)}` : "–"],
     ["Revision", String(field(status, "revision"))],
     ["Keys", field(status, "keys") === null ? "–" : number(Number(field(status, "keys")))],
     ["Last backup", lastBackup(status)],
@@ -164,17 +176,22 @@ export const cluster = {
   title: "Cluster",
   everyMs: 0,
   controls() {
-    Object.assign(fleet, {hosts: [], rollouts: [], dueAt: 0});
+    fleet.clear();
+    saved.clear();
     return tag("h1", "Cluster");
   },
   async content(context) {
     const {status, params} = context, span = SPANS.find(({name}) => name === params.span) || SPANS[0];
-    await refreshHosts(context);
-    const activity = await request("activity", {step: String(span.stepS)}, context);
+    await Promise.all([field(status, "quorum") ? fleet.refresh({}) : fleet.clear(),
+      saved.refresh({step: String(span.stepS)})]);
+    const {hosts, rollouts} = fleet.response || {hosts: [], rollouts: []};
     return [
-      summary([...status.problems, ...problemsOfHosts(status, fleet.hosts), ...problemsOfRollouts(fleet.rollouts)]),
-      figures(status),
-      tag("div.columns", members(status), space(status), saves(activity, span), latency()),
+      summary(status, hosts, rollouts),
+      figures(status, fleet.isCurrent() ? hosts : []),
+      tag("div.columns", members(status), space(status),
+        saved.response && saved.isCurrent() ? saves(saved.response, span)
+          : card("Saves", null, state("The saves are not known", saved.error && sentence(saved.error))),
+        latency()),
     ];
   },
 };

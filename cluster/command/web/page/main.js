@@ -1,6 +1,6 @@
 // Shows the view of the address, and keeps it current. One loop asks for the status, and then loads
 // the view if it is due; a new address interrupts that.
-import {ApiError, field, request} from "./api.js";
+import {ApiError, PATIENCE_MS, field, request} from "./api.js";
 import {cluster} from "./cluster.js";
 import {diff} from "./diff.js";
 import {element, show, tag} from "./dom.js";
@@ -9,10 +9,10 @@ import {clock, sentence} from "./format.js";
 import {history} from "./history.js";
 import {hosts} from "./hosts.js";
 import {sample} from "./metrics.js";
-import {badge, buttonLink, state} from "./parts.js";
+import {badge, buttonLink, state, unknown} from "./parts.js";
 import {address, currentRoute, encode} from "./route.js";
 
-const POLL_MS = 1500, PATIENCE_MS = 20000, NOTICE_MS = 2000, SCROLL_PAUSE_MS = 200;
+const POLL_MS = 1500, STATUS_VALID_MS = 6000, NOTICE_MS = 2000, SCROLL_PAUSE_MS = 200;
 const VIEWS = new Map(Object.entries({cluster, hosts, history, diff, files}));
 const ERROR_TITLES = new Map([["missing", "There is nothing here"], ["compacted", "The history no longer has this"],
   ["invalid", "This cannot be shown"]]);
@@ -26,16 +26,29 @@ const UNKNOWN = {
 
 const main = /** @type {HTMLElement} */ (document.querySelector("main"));
 let view = cluster, params = /** @type {Params} */ ({}), revealed = /** @type {Key[]} */ ([]);
-let round = new AbortController(), timer = 0, scrollTimer = 0, heardAt = 0, shownHash = "";
+let round = new AbortController(), timer = 0, doubtTimer = 0, scrollTimer = 0, heardAt = 0, shownHash = "";
 /** What the content was made from; null: it is not there yet. */
 let loaded = /** @type {{revision: unknown, time: number} | null} */ (null);
+
+/**
+ * Withdraws what the last status has said about health: after an error, or if no other has followed it in time.
+ * @param {string} label
+ */
+function showDoubt(label) {
+  clearTimeout(doubtTimer);
+  main.classList.add("stale");
+  show("state", badge("absent", label));
+  for (const verdict of main.querySelectorAll(".healthy"))
+    verdict.replaceWith(unknown(tag("strong", "The state is not known."), ` Last update: ${clock(heardAt)}.`));
+}
 
 /** @param {Status} status */
 function showStatus(status) {
   const {problems} = status, self = status.members.find(member => member.isSelf);
   const hasQuorum = field(status, "quorum");
   heardAt = Date.now();
-  main.classList.remove("stale");
+  clearTimeout(doubtTimer);
+  doubtTimer = setTimeout(() => showDoubt("waiting"), STATUS_VALID_MS);
   show("state", [tag("span.muted.wide", `${self ? self.name : ""} · revision ${field(status, "revision")}`),
     element("a", {href: "#/cluster"}, !hasQuorum ? badge("failed", "no quorum")
       : problems.length ? badge(problems[0].isUrgent ? "failed" : "late", "needs attention")
@@ -50,8 +63,7 @@ function showOutage(error) {
     ? ["This address has expired.", "Open the one that “concordfs web” has printed."]
     : error.kind === "lost" ? ["Connection lost.", `${error.message} It keeps trying.`]
       : ["The member does not respond.", `${sentence(error.message)} The page keeps trying.`];
-  main.classList.add("stale");
-  show("state", badge("absent", "offline"));
+  showDoubt("offline");
   show("banner", tag("p", tag("strong", title), ` ${text}`, heardAt > 0 && ` Last update: ${clock(heardAt)}.`));
   if (!loaded)
     show("content", state("There is nothing to show yet"));
@@ -112,6 +124,8 @@ async function poll() {
     sample(status);
     showStatus(status);
     await load(status, signal);
+    if (!signal.aborted)
+      main.classList.remove("stale");
   } catch (error) {
     if (!(error instanceof ApiError))
       throw error;

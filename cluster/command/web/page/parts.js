@@ -40,6 +40,12 @@ export const card = (title, aside, ...content) =>
 export const state = (title, ...content) => tag("div.state", tag("h2", title), content.map(item => tag("div", item)));
 
 /**
+ * Takes the place of "Healthy" while the page cannot tell.
+ * @param {Content[]} content
+ */
+export const unknown = (...content) => tag("p.unknown", content);
+
+/**
  * A shell command, with a button that copies it.
  * @param {string} text
  */
