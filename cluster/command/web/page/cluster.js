@@ -8,7 +8,7 @@ import {barPlot, linePlot, meter} from "./plot.js";
 import {problemsOfHosts, problemsOfRollouts} from "./problems.js";
 import {address} from "./route.js";
 
-const HOSTS_EVERY_MS = 5000;
+const HOSTS_EVERY_MS = 5000, REASONS_MAX = 3;
 const SPANS = [{name: "hour", stepS: 60}, {name: "day", stepS: 1440}, {name: "month", stepS: 43200}];
 
 // The problems of the status must appear even if these fail, or take seconds, as "hosts" does while a member is silent.
@@ -39,10 +39,15 @@ function headline(text) {
 }
 
 /** @param {Problem} problem */
-const problemItem = problem => tag(problem.isUrgent ? "li.urgent" : "li",
-  tag("p", headline(problem.text), " ", problem.link && [element("a", {href: problem.link}, "Show them."), " "],
-    problem.advice),
-  problem.command && command(problem.command), remedies(problem.remedies || []));
+function problemItem(problem) {
+  const reasons = [...new Set(problem.reasons)].filter(Boolean);
+  return tag(problem.isUrgent ? "li.urgent" : "li",
+    tag("p", headline(problem.text), " ", problem.link && element("a", {href: problem.link}, "Show them.")),
+    reasons.slice(0, REASONS_MAX).map(reason => tag("p.mono", reason)),
+    reasons.length > REASONS_MAX && tag("p.muted", `and ${counted(reasons.length - REASONS_MAX, "other message")}`),
+    problem.advice && tag("p", problem.advice),
+    problem.command && command(problem.command), remedies(problem.remedies || []));
+}
 
 /**
  * @param {Status} status

@@ -49,8 +49,13 @@ function totals(hosts, params) {
   }));
 }
 
-/** @param {Host} host */
-const warningsOf = host => host.warnings.map(text => `warning: ${text}`);
+/**
+ * The labels let the links of "Cluster" filter for problems and warnings.
+ * @param {Host} host
+ */
+const messagesOf = ({reason, problem, warnings}) =>
+  [reason === problem ? "" : reason, problem && `problem: ${problem}`, ...warnings.map(text => `warning: ${text}`)]
+    .filter(Boolean);
 
 /** @param {Host[]} hosts */
 const stateBadges = hosts =>
@@ -112,7 +117,7 @@ function list(hosts, all, params) {
   // Times are at least 2 s, because duration would show shorter ones in milliseconds.
   const rows = hosts.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE).map(host => [
     [tag("strong", host.name), idOf(host)], host.group, badge(host.state),
-    [tag("span.mono", host.reason), warningsOf(host).map(text => tag("p.mono", text))], host.revision,
+    messagesOf(host).map(text => tag("p.mono", text)), host.revision,
     host.lagSeconds !== null && duration(Math.max(2, host.lagSeconds) * 1000),
     host.isConnected ? "now" : host.seen ? `${duration(Math.max(2000, Date.now() - host.seen))} ago` : "never",
     host.version,
@@ -148,7 +153,7 @@ export const hosts = {
         "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",
         command(commandFor(status, "host invite web --prefix /app/ --uses 100")))];
     const chosen = response.hosts.filter(host => (!params.group || encode(host.group) === params.group) &&
-      [host.name, host.reason, ...warningsOf(host)].join("\n").toLowerCase().includes(text));
+      [host.name, ...messagesOf(host)].join("\n").toLowerCase().includes(text));
     const groups = groupBy(chosen, host => host.group);
     return [
       tag("ul.problems", response.silent.split("\n").filter(Boolean).map(line => tag("li", tag("p", line)))),

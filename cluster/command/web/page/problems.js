@@ -16,18 +16,20 @@ export const commandFor = (status, words) => `concordfs ${words} --data${status.
  * @returns {Problem[]}
  */
 export function problemsOfHosts(status, hosts) {
-  const failed = hosts.filter(host => host.state === "failed").length;
+  const failed = hosts.filter(host => host.state === "failed");
   const canRetry = hosts.some(host => host.state === "failed" && host.isConnected);
-  const diverged = hosts.filter(host => host.cause === "diverged").length;
-  const late = hosts.filter(host => host.state === "late" && (host.lagSeconds === null || host.lagSeconds > 30) &&
-    !host.cause).length;
+  // Hosts report their problem only as text.
+  const isDiverged = (/** @type {Host} */ host) => host.problem.includes("concordfs host adopt");
+  const diverged = hosts.filter(isDiverged).length;
+  const troubled = hosts.filter(host => host.problem && !isDiverged(host));
+  const late = hosts.filter(host => host.state === "late" && !host.problem);
   const absent = hosts.filter(host => host.state === "absent").length;
   const disconnected = hosts.filter(host => host.state === "disconnected").length;
   const lockedOut = hosts.filter(host => host.state === "locked-out").length;
   const warning = hosts.filter(host => host.warnings.length).length;
   return [
-    {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
-      link: address("hosts", {state: "failed"}),
+    {isUrgent: false, text: `The command has failed on ${counted(failed.length, "host")}.`, count: failed.length,
+      link: address("hosts", {state: "failed"}), reasons: failed.map(host => host.reason),
       advice: canRetry ? "Publish a correction, or correct the hosts and run their commands again:"
         : "None of them is connected. If one is gone for good, give its name or id:",
       command: commandFor(status, canRetry ? "host retry --all" : "host forget NAME")},
@@ -36,10 +38,14 @@ export function problemsOfHosts(status, hosts) {
       advice: "After 30 days of absence, a host must be restarted with --join and a new invitation:",
       command: commandFor(status, "host invite GROUP --prefix PREFIX")},
     {isUrgent: false, text: `The copy on ${counted(diverged, "host")} is from before a restore or recovery.`,
-      count: diverged, link: address("hosts", {state: "late"}),
+      count: diverged, link: address("hosts", {find: "problem:"}),
       advice: "If the files of the cluster are right, this replaces it:", command: commandFor(status, "host adopt")},
-    {isUrgent: false, text: `${counted(late, "host")} ${late === 1 ? "is" : "are"} late.`, count: late,
-      link: address("hosts", {state: "late"}), command: commandFor(status, "wait")},
+    {isUrgent: false, count: troubled.length, link: address("hosts", {find: "problem:"}),
+      text: `${counted(troubled.length, "host")} ${troubled.length === 1 ? "reports" : "report"} a problem.`,
+      reasons: troubled.map(host => host.problem)},
+    {isUrgent: false, count: late.length, link: address("hosts", {state: "late"}),
+      text: `${counted(late.length, "host")} ${late.length === 1 ? "has" : "have"} not applied the last change yet.`,
+      reasons: late.map(host => host.reason), advice: "To wait for that:", command: commandFor(status, "wait")},
     {isUrgent: false, text: `${counted(absent, "absent host")} may lack the last change.`, count: absent,
       link: address("hosts", {state: "absent"}), advice: "If one is gone for good, give its name or id:",
       command: commandFor(status, "host forget NAME")},

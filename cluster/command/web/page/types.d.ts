@@ -64,8 +64,9 @@ interface Host {
   group: string;
   prefix: Key;
   state: string;
-  /** Why it is late. */
-  cause: "diverged" | "running" | null;
+  /** What a late or held host has last reported as wrong, or empty. */
+  problem: string;
+  /** Why it has its state, or empty. */
   reason: string;
   warnings: string[];
   revision: number | null;
@@ -236,6 +237,8 @@ interface Responses {
 interface Problem {
   isUrgent: boolean;
   text: string;
+  /** Messages of hosts. */
+  reasons?: string[];
   advice?: string;
   command?: string;
   remedies?: Remedy[];
