@@ -41,11 +41,18 @@ void survey_format_age(int64_t seconds, struct buf *ret)
     buf_append_format(ret, "%.*s%c", digits, age.text, age.text[digits + 1]);
 }
 
-/* The success of a disconnected host may be outdated. */
+bool survey_has_stopped(const struct survey_host *host)
+{
+    return host->presence.stop != FLEET_STOP_NONE && !host->presence.is_one_shot;
+}
+
+/* The success of a disconnected host may be outdated, and a stopped mount shows no files. */
 const char *survey_state_of(const struct survey *survey, const struct survey_host *host)
 {
     if (host->is_locked_out)
         return "locked-out";
+    if (host->standing == STANDING_APPLIED && survey_has_stopped(host))
+        return "stopped";
     bool is_disconnected =
         !host->member_id && roster_view_is_disconnected(&survey->view, &host->presence);
     return host->standing == STANDING_APPLIED && is_disconnected ? "disconnected"

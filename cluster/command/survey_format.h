@@ -17,7 +17,9 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
 
 /* Appends a rounded duration such as "45s", "3m", "5h" or "12d". */
 void survey_format_age(int64_t seconds, struct buf *ret);
-/* Returns the name of the host's standing, or "disconnected" or "locked-out". */
+/* Returns true if the host has stopped cleanly. One that runs with --once is not meant to stay. */
+bool survey_has_stopped(const struct survey_host *host);
+/* Returns the name of the host's standing, or "stopped", "disconnected" or "locked-out". */
 const char *survey_state_of(const struct survey *survey, const struct survey_host *host);
 /* Returns the address of the host's last connection, or "". */
 const char *survey_address_of(const struct survey_host *host);

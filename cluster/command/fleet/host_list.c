@@ -82,7 +82,8 @@ static void format_row(const struct survey *survey, const struct survey_host *ho
     survey_format_name(host->record.name, &row[NAME]);
     buf_append_format(&row[ID], "%.*s", ID_DIGITS, id);
     survey_format_name(host->record.group, &row[GROUP]);
-    buf_append_format(&row[STATE], "%s", standing_name(host->standing));
+    bool shows_stop = strcmp(survey_state_of(survey, host), "stopped") == 0;
+    buf_append_format(&row[STATE], "%s", shows_stop ? "stopped" : standing_name(host->standing));
     format_lag(survey, host, &row[LAG]);
     format_seen(survey, host, &row[SEEN]);
     if (host->presence.entry)
@@ -93,6 +94,8 @@ static void format_row(const struct survey *survey, const struct survey_host *ho
     survey_format_reason(host, &row[NOTE]);
     if (!row[NOTE].size && roster_view_is_disconnected(&survey->view, &host->presence))
         buf_append_format(&row[NOTE], "disconnected");
+    if (!row[NOTE].size && !shows_stop && survey_has_stopped(host))
+        buf_append_format(&row[NOTE], "stopped");
 }
 
 static bool is_shown(size_t column, bool is_long)

@@ -14,6 +14,7 @@ static const struct state {
 } states[] = {
     {"applied", NULL},
     {"held", NULL},
+    {"stopped", NULL},
     {"failed", "A change has failed on"},
     {"late", "The last change is overdue on"},
     {"disconnected", "There is no connection to"},

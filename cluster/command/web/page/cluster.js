@@ -3,7 +3,7 @@ import {Latest, field} from "./api.js";
 import {element, tag} from "./dom.js";
 import {bytes, clock, counted, duration, moment, number, sentence} from "./format.js";
 import {SAMPLED_MS, metric, samples} from "./metrics.js";
-import {badge, card, command, remedies, state, table, unknown} from "./parts.js";
+import {badge, card, command, link, remedies, state, table, unknown} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
 import {problemsOfHosts, problemsOfRollouts} from "./problems.js";
 import {address} from "./route.js";
@@ -78,11 +78,12 @@ function lastBackup(status) {
 function figures(status, hosts) {
   const leader = status.members.find(member => member.isLeader);
   const present = status.members.filter(member => !member.isMissing).length;
-  const applied = hosts.filter(host => host.state === "applied").length;
+  const [applied, stopped] = ["applied", "stopped"].map(name => hosts.filter(host => host.state === name).length);
   return tag("dl.figures", [
     ["Leader", leader && field(status, "quorum") ? leader.name : "none"],
     ["Members up", `${present} of ${status.members.length}`],
-    ["Hosts up to date", hosts.length ? `${number(applied)} of ${number(hosts.length)}` : "–"],
+    ["Hosts up to date", [hosts.length ? `${number(applied)} of ${number(hosts.length)}` : "–",
+      stopped > 0 && [" ", link("hosts", {state: "stopped"}, badge("stopped", `${number(stopped)} stopped`))]]],
     ["Revision", String(field(status, "revision"))],
     ["Keys", field(status, "keys") === null ? "–" : number(Number(field(status, "keys")))],
     ["Last backup", lastBackup(status)],

@@ -7,8 +7,8 @@ import {commandFor} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
 // In the order in which hosts are listed. The totals show a rare state only if a host has it.
-const STATES = ["failed", "locked-out", "late", "absent", "disconnected", "held", "applied"];
-const RARE_STATES = ["locked-out", "disconnected", "held"];
+const STATES = ["failed", "locked-out", "late", "absent", "disconnected", "stopped", "held", "applied"];
+const RARE_STATES = ["locked-out", "disconnected", "stopped", "held"];
 const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
 // The state of a rollout borrows the colour of a host's state. Those that are missing here look like "held".
 const ROLLOUT_BADGES = new Map([
