@@ -77,6 +77,7 @@ bool web_api_call(const char *data, const struct web_request *request, struct we
         (void)json_dump_callback(call.response, append, &ret->body, JSON_COMPACT);
     json_decref(call.response);
     client_close(&call.client);
+    rollout_overview_release(&call.rollouts);
     arena_release(&call.arena);
     return true;
 }

@@ -6,13 +6,15 @@
 
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/web/api.h"
+#include "cluster/fleet/rollout_overview.h"
 
 struct web_call {
     const char *data; /* the member's data folder, also for the commands that the page offers */
     struct bytes query;
     struct client client;
     json_t *response;
-    struct web_response *raw; /* for a handler that responds with a file */
+    struct web_response *raw;         /* for a handler that responds with a file */
+    struct rollout_overview rollouts; /* empty until call_read_rollouts */
     struct arena arena;
     struct err err;
 };

@@ -11,7 +11,7 @@ static enum err_code read_query(struct web_call *call, const struct history_scop
 {
     kv_rev since, until;
     enum err_code code = call_bounds(call, scope, &since, &until);
-    if (code)
+    if (code || (code = call_read_rollouts(call)))
         return code;
     /* "after" is the last revision of the previous page, so this one ends just below it. The first
      * page ends at until. */
@@ -120,8 +120,9 @@ static enum err_code note_deletion(struct deletions *deletions, size_t first,
     return code;
 }
 
-static enum err_code add_deletions(struct deletions *deletions, const struct log_entry *entry)
+static enum err_code add_deletions(struct deletions *deletions, const struct command_entry *command)
 {
+    const struct log_entry *entry = &command->net;
     size_t first = deletions->listed.count;
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < entry->change_count && !code; i++)
@@ -129,12 +130,13 @@ static enum err_code add_deletions(struct deletions *deletions, const struct log
             code = note_deletion(deletions, first, &entry->changes[i]);
     for (size_t i = first; i < deletions->listed.count; i++) {
         const struct file_change *row = &deletions->listed.items[i];
-        json_array_append_new(deletions->rows,
-                              json_pack("{so sI sb so}", "key",
-                                        web_key(row->difference.key, row->difference.is_directory),
-                                        "at", (json_int_t)row->before_revision, "isErased",
-                                        row->difference.before.is_erased, "entry",
-                                        web_entry(entry, 0)));
+        json_array_append_new(
+            deletions->rows,
+            json_pack("{so sI sb so}", "key",
+                      web_key(row->difference.key, row->difference.is_directory), "at",
+                      (json_int_t)row->before_revision, "isErased",
+                      row->difference.before.is_erased, "entry",
+                      web_entry(deletions->call, entry, command->revisions[0], 0)));
     }
     return code;
 }
@@ -158,7 +160,7 @@ enum err_code web_deleted(struct web_call *call)
     do {
         code = command_log_next(log, &entry, &call->err);
         if (!code && entry)
-            code = add_deletions(&deletions, &entry->net);
+            code = add_deletions(&deletions, entry);
     } while (!code && entry && deletions.listed.count < DELETED_MAX && deadline_left_ms(until_ms));
     if (!code)
         add_position(call, log, path.size > scope.key.size);

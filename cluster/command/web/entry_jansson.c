@@ -6,6 +6,7 @@
 #include "cluster/command/history/command_summary.h"
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/erased.h"
+#include "cluster/command/rollout_view.h"
 #include "cluster/command/terminal.h"
 
 #define COMMAND_CHANGES_MAX 12 /* that an expanded entry names */
@@ -17,23 +18,59 @@ json_t *web_change(const struct file_change *change)
     const struct history_difference *difference = &change->difference;
     struct buf text = {0};
     describe_change(&web_keys, change, &text);
-    return json_pack("{ss so so sb}", "kind", describe_kind(change->kind), "key",
-                     web_key(difference->key, difference->is_directory), "text",
-                     web_take_line(&text), "isErased", erased_version_of(change) != NULL);
+    return json_pack("{ss so so so sb}", "kind", describe_kind(change->kind), "key",
+                     web_key(difference->key, difference->is_directory), "from",
+                     web_key(change->from, difference->is_directory), "text", web_take_line(&text),
+                     "isErased", erased_version_of(change) != NULL);
 }
 
-json_t *web_entry(const struct log_entry *entry, size_t named_count)
+static bool is_within(const struct log_entry *entry, struct bytes folder)
 {
+    struct history_scope scope = revision_argument_scope(folder);
+    for (size_t i = 0; i < entry->change_count; i++) {
+        const struct file_change *change = &entry->changes[i];
+        if (!history_scope_contains(&scope, change->difference.key) ||
+            (change->from.size && !history_scope_contains(&scope, change->from)))
+            return false;
+    }
+    return true;
+}
+
+/* Returns the revision with which a failed rollout has undone entry, which begins at the revision
+ * first; or 0. A record has only the last ROLLOUT_RESULTS_MAX results of its folder. */
+static kv_rev find_rollback(const struct web_call *call, const struct log_entry *entry,
+                            kv_rev first)
+{
+    for (size_t i = 0; i < call->rollouts.count; i++) {
+        const struct rollout_view *view = &call->rollouts.views[i];
+        const struct rollout_result *result = rollout_result_of(&view->record, entry->revision);
+        if (result && result->outcome == ROLLOUT_UNDONE && result->undo > entry->revision &&
+            result->first <= first && is_within(entry, view->folder))
+            return result->undo;
+    }
+    return 0;
+}
+
+enum err_code call_read_rollouts(struct web_call *call)
+{
+    return rollout_overview_read(&call->client, true, &call->rollouts, &call->err);
+}
+
+json_t *web_entry(const struct web_call *call, const struct log_entry *entry, kv_rev first,
+                  size_t named_count)
+{
+    kv_rev rollback = find_rollback(call, entry, first);
     struct buf author = {0}, action = {0};
     json_t *changes = json_array();
     for (size_t i = 0; i < entry->change_count && i < named_count; i++)
         json_array_append_new(changes, web_change(&entry->changes[i]));
     describe_author(entry->has_note ? &entry->note : NULL, &author);
     describe_action(&entry->note, &action);
-    return json_pack("{sI so so so so so sI sb}", "revision", (json_int_t)entry->revision, "time",
-                     web_time(entry->time), "author", web_take_line(&author), "action",
+    return json_pack("{sI so so so so so sI sb so}", "revision", (json_int_t)entry->revision,
+                     "time", web_time(entry->time), "author", web_take_line(&author), "action",
                      web_take_line(&action), "message", web_line(entry->note.message), "changes",
-                     changes, "count", (json_int_t)entry->change_count, "isCut", entry->is_cut);
+                     changes, "count", (json_int_t)entry->change_count, "isCut", entry->is_cut,
+                     "undoneBy", rollback ? json_integer(rollback) : json_null());
 }
 
 /* Returns the "concordfs undo" for the command that made revision, limited to path unless that is
@@ -69,7 +106,7 @@ json_t *web_command_entry(struct web_call *call, const struct command_entry *ent
     if (path.size && !history_scope_contains(&scope, common))
         path = common.size ? common : BYTES_LITERAL("/");
     command_summarize(&web_keys, net->changes, net->change_count, &summary);
-    json_t *object = web_entry(net, COMMAND_CHANGES_MAX);
+    json_t *object = web_entry(call, net, entry->revisions[0], COMMAND_CHANGES_MAX);
     bool needs_erased = erased_prevents_undo(net->changes, net->change_count);
     json_object_set_new(object, "needsErased", json_boolean(needs_erased));
     offers_undo &= !needs_erased;

@@ -12,8 +12,11 @@
 extern const struct location web_keys;
 
 json_t *web_change(const struct file_change *change);
-/* Names only the first named_count changes. */
-json_t *web_entry(const struct log_entry *entry, size_t named_count);
+/* Lets the entries of this call say whether a failed rollout has undone them. Needs no quorum. */
+enum err_code call_read_rollouts(struct web_call *call) MUST_USE;
+/* Names only the first named_count changes. first is the revision with which entry begins. */
+json_t *web_entry(const struct web_call *call, const struct log_entry *entry, kv_rev first,
+                  size_t named_count);
 /* The entry of a command in the log of path. With offers_undo, it has the command that reverts it.
  */
 json_t *web_command_entry(struct web_call *call, const struct command_entry *entry,

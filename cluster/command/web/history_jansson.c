@@ -31,7 +31,8 @@ static enum err_code read_log(struct web_call *call, struct change_log *log, boo
     json_object_set_new(call->response, "entries", entries);
     while ((code = change_log_next(log, &entry, &call->err)) == ERR_OK && entry) {
         if (!author || describe_author_matches(entry->has_note ? &entry->note : NULL, author))
-            json_array_append_new(entries, web_entry(entry, NAMED_CHANGES_MAX));
+            json_array_append_new(entries,
+                                  web_entry(call, entry, entry->revision, NAMED_CHANGES_MAX));
         if (json_array_size(entries) == limit || deadline_left_ms(until_ms) == 0)
             break;
     }
@@ -53,7 +54,7 @@ enum err_code web_log(struct web_call *call)
                                      : revision_argument_scope(path);
     kv_rev since, until;
     enum err_code code = call_bounds(call, &scope, &since, &until);
-    if (code)
+    if (code || (code = call_read_rollouts(call)))
         return code;
     kv_rev last = call_number(call, "after", 1, until, until + 1) - 1;
     if (since >= last) {
@@ -288,7 +289,8 @@ static enum err_code diff_revision(struct diff *diff, struct history_scope scope
         diff->revision = entry->changes[0].before_revision;
         snprintf(before, sizeof(before), "%" PRId64, diff->revision);
         diff->before = before;
-        json_object_set_new(call->response, "entry", web_entry(entry, NAMED_CHANGES_MAX));
+        json_object_set_new(call->response, "entry",
+                            web_entry(call, entry, entry->revision, NAMED_CHANGES_MAX));
         code = entry->is_cut ? add_large_entry(diff, scope, entry) : add_entry(diff, entry);
         diff->before = NULL;
     }
@@ -385,10 +387,12 @@ enum err_code web_diff(struct web_call *call)
                         .files = json_array(),
                         .until_ms = deadline_after_ms(WEB_SEARCH_MS)};
     json_object_set_new(call->response, "files", diff.files);
-    enum err_code code = call_parameter(call, "command").size ? diff_command(&diff, path)
-                         : call_parameter(call, "revision").size
-                             ? diff_revision(&diff, revision_argument_scope(path))
-                             : diff_range(&diff, path);
+    enum err_code code = call_read_rollouts(call);
+    if (!code)
+        code = call_parameter(call, "command").size ? diff_command(&diff, path)
+               : call_parameter(call, "revision").size
+                   ? diff_revision(&diff, revision_argument_scope(path))
+                   : diff_range(&diff, path);
     patch_writer_release(&diff.writer);
     return code;
 }

@@ -6,9 +6,13 @@ import {SAMPLED_MS, metric, samples} from "./metrics.js";
 import {badge, card, command, link, remedies, state, table, unknown} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
 import {problemsOfHosts, problemsOfRollouts} from "./problems.js";
-import {address} from "./route.js";
+import {address, decode} from "./route.js";
 
 const HOSTS_EVERY_MS = 5000, REASONS_MAX = 3;
+// The states of a rollout that is under way. The others are final, or problems.js names them.
+const UNDER_WAY = new Map([["pending", "is about to begin"], ["running", "is running"], ["baking", "is running"],
+  ["no_hosts", "waits for hosts"], ["untested", "waits for hosts"], ["blocked", "is blocked"],
+  ["paused", "is paused"]]);
 const SPANS = [{name: "hour", stepS: 60}, {name: "day", stepS: 1440}, {name: "month", stepS: 43200}];
 
 // The problems of the status must appear even if these fail, or take seconds, as "hosts" does while a member is silent.
@@ -49,6 +53,11 @@ function problemItem(problem) {
     problem.command && command(problem.command), remedies(problem.remedies || []));
 }
 
+/** @param {Rollout} rollout */
+const rolloutLine = ({folder, state: name, progress}) => UNDER_WAY.has(name) && tag("p.rollout",
+  tag("strong", `A rollout of ${decode(folder) || "all keys"} ${UNDER_WAY.get(name)}.`), " ",
+  progress && `${sentence(progress.split("\n")[0])} `, link("hosts", {}, "Show it."));
+
 /**
  * @param {Status} status
  * @param {Host[]} hosts
@@ -60,7 +69,8 @@ function summary(status, hosts, rollouts) {
   return tag("div.summary",
     tag("ul.problems", problems.map(problemItem)),
     doubt ? unknown(headline(doubt))
-      : !problems.length && tag("p.healthy", headline("Healthy. All members respond, and there is no alarm.")));
+      : !problems.length && tag("p.healthy", headline("Healthy. All members respond, and there is no alarm.")),
+    rollouts.map(rolloutLine));
 }
 
 /** @param {Status} status */

@@ -5,7 +5,7 @@ import {counted, moment, visible} from "./format.js";
 import {authorOf, revisionsOf, summaryOf} from "./history.js";
 import {
   buttonLink, card, erasedMark, foldedCommands, form, link, pager, remarks, restoreCommands, reveal, state,
-  undoCommand, unknownPath,
+  undoCommand, undoneNote, unknownPath,
 } from "./parts.js";
 import {decode} from "./route.js";
 
@@ -51,13 +51,14 @@ function fileCard(file, at, hasOwnCommand) {
  * @param {Restore[]} commands
  */
 function overview({entry, from, to}, commands) {
-  const restore = commands.length > 0 && restoreCommands(commands);
+  const restore = entry && entry.undoneBy ? undoneNote(entry.undoneBy)
+    : commands.length > 0 && restoreCommands(commands);
   if (!entry)
     return card(`From revision ${from} to ${to}`, null, restore && tag("div.body", restore));
   const size = `${entry.isCut ? "over " : ""}${counted(entry.count, "change")}`;
   return card(authorOf(entry),
     [`${moment(entry.time)}, ${size}`,
-      link("diff", {command: String(entry.revision)}, "The whole command, and its undo")],
+      link("diff", {command: String(entry.revision)}, "The whole command", !entry.undoneBy && ", and its undo")],
     (entry.message || restore) && tag("div.body", entry.message && tag("p.message", entry.message), restore));
 }
 

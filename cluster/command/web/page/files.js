@@ -85,7 +85,7 @@ async function versions({path, revision}, context) {
     ];
   });
   return card("Versions", next && link("history", {path, each: "1"}, "All versions"),
-    rows.length ? table(["Revision.whole", "Time.wide", "Author.text", "Change.label"], rows)
+    rows.length ? table(["Revision.whole", "Time.time", "Author.text", "Change.label"], rows)
       : tag("p.note", "The history has no change of it."));
 }
 
@@ -155,17 +155,38 @@ async function present(response, context) {
 }
 
 /**
- * The view of a path that does not exist now, but may have been deleted.
+ * The view of a path that does not exist now, but may have been deleted or renamed.
  * @param {Key} path
  * @param {Context} context
  */
 async function missing(path, context) {
   const response = await requestDeleted(path, context);
-  return response.isUnknown ? unknownPath() : [
-    state("This no longer exists", buttonLink("history", {path}, "Show its history")),
+  if (response.isUnknown)
+    return unknownPath();
+  const {entries} = await request("log", {path, limit: "1"}, context);
+  const renames = entries.flatMap(entry => entry.changes).filter(change => change.kind === "renamed");
+  return [
+    state("This no longer exists",
+      ...renames.map(({from, key}) => tag("p", tag("span.mono", decode(from)), " was renamed to ",
+        link("files", {path: key}, tag("span.mono", decode(key))), ".")),
+      buttonLink("history", {path}, "Show its history")),
     deletedList(path, response, context.params),
   ];
 }
+
+/** @param {unknown} error */
+const isMissing = error => error instanceof ApiError && error.kind === "missing";
+
+/**
+ * A final "/" prefers the folder, but without one it finds the file.
+ * @param {Key} path
+ * @param {Context} context
+ */
+const requestFiles = (path, context) => request("files", {...context.params, path}, context).catch(error => {
+  if (!isMissing(error) || !/[^/]\/$/.test(path))
+    throw error;
+  return request("files", {...context.params, path: path.slice(0, -1)}, context);
+});
 
 /**
  * Parameters: "path"; "at", a revision, time or pin; "pinned", the folder in which that pin is looked up; "file", which
@@ -181,9 +202,9 @@ export const files = {
   async content(context) {
     const {params} = context, path = pathOf(params);
     try {
-      return await present(await request("files", {...params, path}, context), context);
+      return await present(await requestFiles(path, context), context);
     } catch (error) {
-      if (params.at || !(error instanceof ApiError) || error.kind !== "missing")
+      if (params.at || !isMissing(error))
         throw error;
       return missing(path, context);
     }

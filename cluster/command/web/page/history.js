@@ -3,7 +3,7 @@ import {request} from "./api.js";
 import {element, identified, tag} from "./dom.js";
 import {clock, counted, day, moment, number, visible} from "./format.js";
 import {
-  badge, buttonLink, card, erasedMark, form, link, pager, remarks, state, undoCommand, unknownPath,
+  badge, buttonLink, card, erasedMark, form, keptParameter, link, pager, remarks, state, undoCommand, unknownPath,
 } from "./parts.js";
 
 /**
@@ -21,7 +21,7 @@ export function diffOf(entry, path = "") {
 export function authorOf(entry) {
   const [user, ...program] = entry.author.split("  ");
   return [tag("strong", user), program.length > 0 && tag("span.muted", ` ${program.join(" ")}`),
-    entry.action && [" ", badge("leader", entry.action)]];
+    entry.action && [" ", badge("leader", entry.action)], entry.undoneBy && [" ", badge("failed", "undone")]];
 }
 
 /** @param {Command} command */
@@ -113,7 +113,7 @@ export const history = {
   controls: params => [tag("h1", "History"),
     form("history", params, [["path", "Path", "all paths"], ["author", "Author", "user, host or program"],
       ["since", "Since", "an hour ago"], ["until", "Until", "now"]], "Filter",
-    params.each && element("input", {"type": "hidden", "name": "each", "value": "1", "data-key": "1"}),
+    keptParameter("each", params),
     hasFilter(params) && buttonLink("history", {each: params.each}, "Clear"),
     buttonLink("history", {...params, after: undefined, was: undefined, each: params.each ? undefined : "1"},
       params.each ? "Show commands" : "Show revisions"),

@@ -2,7 +2,7 @@
 import {field, request} from "./api.js";
 import {element, tag} from "./dom.js";
 import {counted, duration, moment, number, sentence} from "./format.js";
-import {badge, buttonLink, card, command, form, link, pager, remedies, state, table} from "./parts.js";
+import {badge, buttonLink, card, command, form, keptParameter, link, pager, remedies, state, table} from "./parts.js";
 import {commandFor} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
@@ -39,7 +39,8 @@ function groupBy(hosts, valueOf) {
  * @param {Params} params
  */
 function totals(hosts, params) {
-  const states = STATES.filter(name => !RARE_STATES.includes(name) || hosts.some(host => host.state === name));
+  const states = STATES.filter(name =>
+    !RARE_STATES.includes(name) || name === params.state || hosts.some(host => host.state === name));
   return element("nav.figures", {"aria-label": "States"}, [undefined, ...states].map(name => {
     const count = hosts.filter(host => !name || host.state === name).length;
     return element(`a.${name && count ? name : ""}`, {
@@ -81,7 +82,7 @@ function group(name, hosts) {
 }
 
 /**
- * A confirmed folder is green only while its hosts are well.
+ * A confirmed folder is green only while its hosts are well, and its last rollout has succeeded.
  * @param {Rollout} rollout
  * @param {Host[]} all
  */
@@ -90,8 +91,11 @@ function rolloutCard(rollout, all) {
   const troubled = all.filter(host => (host.state === "failed" || host.state === "disconnected") &&
     (host.prefix.startsWith(path) || path.startsWith(host.prefix)));
   const isDoubtful = name === "confirmed" && (troubled.length > 0 || rollout.lost > 0);
+  const verdict = name === "confirmed" && results.length > 0 && results[0].hasFailed
+    ? badge("failed", "last rollout failed")
+    : badge(isDoubtful ? "absent" : ROLLOUT_BADGES.get(name) || "held", name.replace("_", " "));
   return card(["Rollouts of ", link("history", {path}, decode(path) || "all keys")],
-    [badge(isDoubtful ? "absent" : ROLLOUT_BADGES.get(name) || "held", name.replace("_", " ")), stateBadges(troubled)],
+    [verdict, stateBadges(troubled)],
     tag("div.body",
       tag("p.legend", policy || "no policy"),
       progress.split("\n").filter(Boolean).map(line => tag("p.mono", line)),
@@ -136,7 +140,7 @@ export const hosts = {
   everyMs: 2000,
   controls: params => [tag("h1", "Hosts"),
     form("hosts", params, [["find", "Name or message", "all hosts"], ["group", "Group", "all groups"]], "Filter",
-      (params.find || params.group) && buttonLink("hosts", {}, "Clear"))],
+      keptParameter("state", params), (params.find || params.group) && buttonLink("hosts", {}, "Clear"))],
   async content(context) {
     const {params, status} = context, text = decode(params.find).toLowerCase();
     if (!field(status, "quorum"))

@@ -66,14 +66,23 @@ export const restoreCommands = commands => commands.map(({text, path, isDryRun, 
 export const foldedCommands = (summary, commands) =>
   commands.length > 0 && tag("details.restore", tag("summary", summary), restoreCommands(commands));
 
+/** @param {number} revision */
+export const undoneNote = revision => tag("p.muted", "Its rollout has failed, and ",
+  link("diff", {revision: String(revision)}, `revision ${revision}`), " has undone it.");
+
 /**
  * Offers the undo of a command, or says why there is none. Returns null if neither applies.
  * @param {Command} entry
  */
-export const undoCommand = ({undo, needsErased}) =>
-  needsErased ? tag("p.muted", "This cannot be undone, because old content was erased.")
-    : undo && [tag("p.muted", "To undo this, run the command on the member. It keeps what others have changed since:"),
-      command(undo)];
+export function undoCommand({undo, undoneBy, needsErased}) {
+  if (undoneBy)
+    return undoneNote(undoneBy);
+  if (needsErased)
+    return tag("p.muted", "This cannot be undone, because old content was erased.");
+  return undo && [
+    tag("p.muted", "To undo this, run the command on the member. It keeps what others have changed since:"),
+    command(undo)];
+}
 
 /** @param {{isErased: boolean}} version */
 export const erasedMark = ({isErased}) => isErased && [" ", badge("absent", "erased")];
@@ -127,6 +136,14 @@ export function form(view, params, fields, action, ...more) {
     }))),
     tag("button.primary", action), more);
 }
+
+/**
+ * Lets a form keep a parameter for which it has no field.
+ * @param {string} name
+ * @param {Params} params
+ */
+export const keptParameter = (name, params) =>
+  params[name] && identified(name, element("input", {"type": "hidden", name, "data-key": params[name]}));
 
 /** @param {Remedy[]} all */
 export const remedies = all => all.map(({purpose, command: text}) =>

@@ -108,6 +108,8 @@ interface Hosts {
 interface Change {
   kind: string;
   key: Key;
+  /** The old name of a rename. */
+  from: Key;
   text: string;
   /** The content of the version that it has made or deleted. */
   isErased: boolean;
@@ -124,6 +126,8 @@ interface Entry {
   count: number;
   /** There are more than count. */
   isCut: boolean;
+  /** The revision with which a failed rollout has undone all of it. */
+  undoneBy: number | null;
 }
 
 /** The net changes of one process. revision and time are those of its last revision. */
