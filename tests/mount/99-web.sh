@@ -10,7 +10,7 @@ ip link set lo up
 # shellcheck source=tests/mount/three.sh
 . "$(dirname "$0")/three.sh"
 end_clients() {
-    for name in web1 web2; do "$program" stop "$work/$name.data" 2>/dev/null || true; done
+    for name in web1 web2 probed stopping; do "$program" stop "$work/$name.data" 2>/dev/null || true; done
     end "$1"
 }
 trap 'end_clients $?' EXIT

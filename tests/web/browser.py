@@ -30,6 +30,26 @@ FLAGS = [
     "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton",
 ]
 
+# Wraps the page's fetch, so that faults[NAME] disturbs api/NAME. A delay is counted in polls, not
+# in seconds, so it outlasts a poll on any machine.
+DISTURBER = """
+if (!window.faults) {
+  window.faults = {};
+  const plain = fetch;
+  let polls = 0;
+  window.fetch = async (address, options) => {
+    const name = /^api.(\\w+)/.exec(address)[1], first = polls += name === "status";
+    while (!options.signal.aborted && (faults[name] === "hang" || (faults[name] === "delay" && polls < first + 2)))
+      await new Promise(done => setTimeout(done, 20));
+    if (faults[name] === "lose")
+      throw new TypeError("lost by the test");
+    if (faults[name] === "fail")
+      return Response.json({error: {kind: "failed", text: "failed by the test"}});
+    return plain(address, options);
+  };
+}
+"""
+
 
 class Browser:
     def __init__(self, profile: Path) -> None:
@@ -111,6 +131,15 @@ class Browser:
                 if all(part in text for part in parts):
                     return text
         raise AssertionError(f"no {selector} with {parts} in {self.texts('body')}; errors: {self.errors}")
+
+    def visible_text(self, selector: str) -> str:
+        """Returns what the style sheet does not hide of the elements."""
+        nodes = f"[...document.querySelectorAll({json.dumps(selector)})]"
+        return " ".join(self.evaluate(f"{nodes}.filter(node => node.offsetWidth).map(node => node.innerText)"))
+
+    def disturb(self, **faults: str) -> None:
+        """Lets the named requests "hang", "delay", "lose" their connection or "fail", and no others."""
+        self.evaluate(f"{DISTURBER}; faults = {json.dumps(faults)}")
 
     def activate(self, selector: str, text: str) -> None:
         """Focuses the element, and presses Enter."""

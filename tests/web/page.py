@@ -3,7 +3,8 @@
 usage: page.py PROGRAM WORK
 
 WORK has the folders of tests/mount/three.sh. The hosts web1 and web2 follow /app/, and the command
-of web2 fails, with HTML, while /app/conf contains "broken". This test kills the members c and b.
+of web2 fails, with HTML, while /app/conf contains "broken". This test adds further hosts for a few
+steps, and kills the members c and b.
 """
 
 from __future__ import annotations
@@ -21,7 +22,8 @@ from pathlib import Path
 from urllib.parse import quote, urlsplit
 from urllib.request import urlopen
 
-from browser import Browser
+from browser import PATIENCE_S, Browser
+from harness.waiting import Wait
 
 # Text that would run a script if the page treated it as markup, and a name that also needs quoting
 # in a shell and a URL. ODD_SHOWN is how the page must show that name.
@@ -77,6 +79,18 @@ class Test:
         self.catch_up()
         return self.get(f"{urlsplit(self.address).path}api/{request}")[1]
 
+    def reopen(self, view: str) -> Browser:
+        """Leaves the view first, so that it shows nothing from earlier responses."""
+        self.open("nowhere").wait_for(".state", "no such view")
+        return self.open(view)
+
+    def await_state(self, name: str, state: str) -> None:
+        def has_state() -> bool:
+            hosts = json.loads(self.run("host", "list", "--json"))["hosts"]
+            return any(host["name"] == name and host["state"] == state for host in hosts)
+
+        Wait(PATIENCE_S, 0.1).until(f"{name} is {state}", has_state)
+
     def kill(self, member: str) -> None:
         os.kill(int((self.work / member / "pid").read_text()), signal.SIGKILL)
 
@@ -121,6 +135,118 @@ class Test:
         page.wait_for(".figures", "s ago")
         page.wait_for("tbody tr", "leader")
         page.wait_for(".legend", "revisions in the last hour")
+
+    def doubts_without_responses(self) -> None:
+        page = self.open("cluster")
+        for name in ("status", "hosts"):
+            claims = ".healthy, #state .applied" if name == "status" else ".healthy"
+            doubts = f"!document.querySelector('{claims}') && document.querySelector('.unknown') !== null"
+            for fault in ("hang", "lose", "fail"):
+                page.wait_for(".healthy", "Healthy")
+                page.disturb(**{name: fault})
+                Wait(PATIENCE_S, 0.05).until(f"doubt if {name} requests {fault}", lambda: page.evaluate(doubts))
+                page.disturb()
+        page.disturb(hosts="hang")
+        self.reopen("cluster").wait_for(".unknown", "The hosts are not known")
+        assert not page.texts(".healthy")
+        page.disturb()
+
+    def adds_a_host(self) -> None:
+        """Its probe fails while the file "down" exists, and its command runs while "busy" does."""
+        (self.app.parent / "probed/inner").mkdir(parents=True)
+        (self.work / "probed").mkdir()
+        (self.work / "probed.inv").write_text(self.run("host", "invite", "probed", "--prefix", "/probed/"))
+        subprocess.run(
+            [self.program, "mount", "--join", "probed.inv", "--name", "probed", "--data", "probed.data"]
+            + ["--on-change", f"while test -e {self.work}/busy; do sleep 0.1; done"]
+            + ["--probe", f"! test -e {self.work}/down || {{ echo '{HTML}'; false; }}", "probed"],
+            check=True,
+            cwd=self.work,
+        )
+        self.await_state("probed", "applied")
+
+    def warns_despite_slow_responses(self) -> None:
+        page, warning = self.open("cluster"), ("failed on 1 host", "--probe failed", HTML)
+        page.wait_for(".healthy", "Healthy")
+        page.disturb(activity="hang")
+        (self.work / "down").touch()
+        self.run("put", "/probed/conf", "1")
+        page.wait_for(".problems li", *warning)
+        page.disturb(hosts="delay", activity="fail")
+        self.reopen("cluster").wait_for(".problems li", *warning)
+        page.wait_for(".card", "The saves are not known")
+        page.disturb(hosts="fail")
+        page.wait_for(".unknown", "Failed by the test")
+        page.wait_for(".problems li", *warning)
+        assert not page.texts(".healthy, main img, main script")
+        page.disturb()
+
+    def keeps_a_problem_during_a_save(self) -> None:
+        def save_slowly(*warning: str) -> None:
+            (self.work / "busy").touch()
+            self.run("put", "/probed/conf", warning[0])
+            self.await_state("probed", "late")
+            page = self.reopen("cluster")
+            page.wait_for(".problems li", *warning)
+            assert not page.texts(".healthy, main img, main script")
+            page.activate(".problems a", "Show them")
+            page.wait_for("tbody tr", "probed", "late", *warning[1:])
+            (self.work / "busy").unlink()
+
+        self.await_state("probed", "failed")
+        save_slowly("1 host reports a problem", "--probe failed", HTML)
+        (self.work / "down").unlink()
+        self.run("put", "/probed/conf", "2")  # or the next probe could take 30 s
+        self.await_state("probed", "applied")
+        save_slowly("1 host has not applied the last change")
+        self.await_state("probed", "applied")
+        # A mount that loses its mount point is a problem that no command reports.
+        inner = self.work / "probed/inner"
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", inner], check=True)
+        (self.app.parent / "probed/inner").rmdir()
+        Wait(PATIENCE_S, 0.1).until(
+            "the problem", lambda: not inner.exists() and "removed the mount" in self.run("host", "list")
+        )
+        save_slowly("1 host reports a problem", "removed the mount")
+
+    def removes_that_host(self) -> None:
+        subprocess.run([self.program, "umount", self.work / "probed"], check=True)
+        self.run("host", "revoke", "probed")
+
+    def shows_a_stopped_host(self) -> None:
+        def listed() -> list[str]:
+            return self.run("host", "list", "--group", "stopping").splitlines()[1].split()
+
+        mount = self.work / "stopping"
+        mount.mkdir()
+        self.run("put", "/stopping/conf", "1")
+        (self.work / "stopping.inv").write_text(self.run("host", "invite", "stopping", "--prefix", "/stopping/"))
+        command = [str(self.program), "mount", "--join", f"{mount}.inv", "--name=halted", f"--data={mount}.data"]
+        subprocess.run([*command, mount], check=True)
+        self.await_state("halted", "applied")
+        subprocess.run([self.program, "umount", mount], check=True)
+        Wait(PATIENCE_S, 0.1).until("the list says so", lambda: listed()[3] == "stopped")
+        self.await_state("halted", "applied")  # the JSON keeps its released states
+        self.browser.resize(390, 800)
+        page = self.reopen("cluster")
+        page.wait_for(".healthy", "Healthy")
+        page.wait_for(".figures", "2 of 3", "1 stopped")
+        page.activate(".figures a", "1 stopped")
+        page.wait_for("tbody tr", "halted", "stopped")
+        assert page.visible_text("tbody .badge") == "stopped"
+        assert page.visible_text(".figures .stopped .value") == "1"
+        self.browser.resize(1280, 800)
+        self.run("put", "/stopping/conf", "2")
+        self.open("hosts").wait_for("tbody tr", "halted", "absent", "it has stopped")
+        assert listed()[3] == "absent" and listed()[-1] == "stopped"
+        self.run("host", "forget", "halted")
+
+    def keeps_the_filter_of_states(self) -> None:
+        page = self.open("hosts?state=failed")
+        page.wait_for(".state", "No host matches")
+        page.type("find", "web")
+        page.press_enter()
+        assert page.evaluate("location.hash") == "#/hosts?find=web&state=failed"
 
     def shows_a_save(self) -> None:
         page = self.open("history")
@@ -193,7 +319,7 @@ class Test:
         self.open("history?path=app/etc/").wait_for(".timeline", "deleted 30 files")
         page = self.open("files?path=/app/conf")
         page.wait_for(".card", "Versions")
-        shown = page.texts("td.wide")[0]
+        shown = page.texts("td.time")[0]
         assert json.loads(self.api(f"files?path=/app/conf&at={quote(shown)}"))["content"] == "port = 82\n"
 
     def downloads_a_version(self) -> None:
@@ -354,6 +480,25 @@ class Test:
         page.activate("td a", "modified")
         page.wait_for(".withheld", "not world-readable")
 
+    def names_the_new_place(self) -> None:
+        for old, new in (("/app/key", "/app/moved"), ("/app/closed/", "/closed/"), ("/app/closed/key", "/closed/key")):
+            page = self.open(f"files?path={old}")
+            page.wait_for(".state", f"{old} was renamed to {new}")
+        page.activate(".state a", "/closed/key")
+        page.wait_for(".withheld", "not world-readable")
+
+    def finds_a_file_with_a_final_slash(self) -> None:
+        self.open("files?path=/app/conf/").wait_for(".patch", "port = 82")
+        self.open("files?path=/app/conf/&at=before").wait_for(".patch", "port = 80")
+        self.open("history?path=/app/conf/").wait_for(".timeline > li", "tee", "/app/conf")
+
+    def shows_times_in_a_narrow_window(self) -> None:
+        self.browser.resize(390, 800)
+        page = self.open("files?path=/app/conf")
+        page.wait_for(".card", "Versions")
+        assert re.search(r"\d\d:\d\d:\d\d", page.visible_text("td"))
+        self.browser.resize(1280, 800)
+
     def shows_odd_keys(self) -> None:
         for key in ("/keys/k", "/keys/k/", "/keys/k/below", "relative"):
             self.run("put", key, f"value of {key}")
@@ -495,13 +640,33 @@ class Test:
         page = self.open("hosts")
         page.wait_for(".card", "Rollouts of /app/", "step 1 of 2, applied on 1 of 2 hosts; baking")
         page.wait_for("tbody tr", "held")
+        self.open("cluster").wait_for(".rollout", "A rollout of /app/ is running", "step 1 of 2")
+        page.activate(".rollout a", "Show it")
+        page.wait_for(".card", "Rollouts of /app/")
         self.run("rollout", "promote", "/app")
         self.run("rollout", "set", "/app", "--bake", "0")
-        (self.app / "conf").write_text("broken\n")
+        # Another process saves it, so that it is a command of its own however soon it follows.
+        subprocess.run(["tee", self.app / "conf"], input=b"broken\n", capture_output=True)
         page.wait_for(".reasons li", "undone by revision", "web2", HTML)
         assert not page.texts("main img, main script")
         self.open("cluster").wait_for(".problems li", "A rollout of /app/ has failed", HTML)
         self.open("history").wait_for(".message", "rollback of revision", HTML)
+
+    def marks_a_failed_rollout(self) -> None:
+        page = self.open("hosts")
+        page.wait_for(".card .aside > .badge.failed:first-child", "last rollout failed")
+        assert "confirmed" not in page.texts(".badge")
+
+    def offers_no_undo_of_an_undone_change(self) -> None:
+        page, undone = self.open("history?path=/app/"), ".timeline > li:has(.badge.failed)"
+        page.wait_for(f"{undone} .badge", "undone")
+        page.wait_for(undone, "tee", "Its rollout has failed, and revision")
+        assert page.texts(".badge").count("undone") == 1 and not page.texts(f"{undone} .command")
+        page.activate(f"{undone} > a", "Revision")
+        page.wait_for(".body", "Its rollout has failed")
+        page.activate(".body a", "revision")
+        page.wait_for(".body .message", "rollback of revision")
+        self.open("history?path=/app/&each=1").wait_for(f"{undone} .badge", "undone")
 
     def fits_a_narrow_window(self) -> None:
         self.browser.resize(360, 700)
@@ -517,7 +682,7 @@ class Test:
     def warns_of_locked_out_hosts(self) -> None:
         problems = self.open("cluster").evaluate(
             "import('./problems.js').then(module =>"
-            f" module.problemsOfHosts({self.api('status')}, [{{state: 'locked-out', warnings: []}}]))"
+            f" module.problemsOfHosts({self.api('status')}, [{{state: 'locked-out', problem: '', warnings: []}}]))"
         )
         assert "1 host is locked out" in str(problems), problems
 
@@ -620,6 +785,13 @@ def main() -> None:
         for step in (
             test.refuses_strangers,
             test.shows_the_cluster,
+            test.doubts_without_responses,
+            test.adds_a_host,
+            test.warns_despite_slow_responses,
+            test.keeps_a_problem_during_a_save,
+            test.removes_that_host,
+            test.shows_a_stopped_host,
+            test.keeps_the_filter_of_states,
             test.shows_a_save,
             test.filters_and_compares,
             test.undoes_a_command,
@@ -634,6 +806,9 @@ def main() -> None:
             test.hides_private_files,
             test.hides_what_a_mask_hides,
             test.is_careful_with_renames,
+            test.names_the_new_place,
+            test.finds_a_file_with_a_final_slash,
+            test.shows_times_in_a_narrow_window,
             test.shows_odd_keys,
             test.pages_long_lists,
             test.returns_to_the_same_place,
@@ -644,6 +819,8 @@ def main() -> None:
             test.shows_an_erased_version,
             test.shows_a_failed_command,
             test.shows_rollouts,
+            test.marks_a_failed_rollout,
+            test.offers_no_undo_of_an_undone_change,
             test.explains_a_waiting_rollout,
             test.shows_a_pause,
             test.fits_a_narrow_window,
