@@ -157,7 +157,7 @@ class Test:
         (self.work / "probed").mkdir()
         (self.work / "probed.inv").write_text(self.run("host", "invite", "probed", "--prefix", "/probed/"))
         subprocess.run(
-            [self.program, "mount", "--join", "probed.inv", "--name", "probed", "--data", "probed.data"]
+            [str(self.program), "mount", "--join", "probed.inv", "--name", "probed", "--data", "probed.data"]
             + ["--on-change", f"while test -e {self.work}/busy; do sleep 0.1; done"]
             + ["--probe", f"! test -e {self.work}/down || {{ echo '{HTML}'; false; }}", "probed"],
             check=True,
@@ -189,7 +189,7 @@ class Test:
             page = self.reopen("cluster")
             page.wait_for(".problems li", *warning)
             assert not page.texts(".healthy, main img, main script")
-            page.activate(".problems a", "Show them")
+            page.activate(".problems a", "Details")
             page.wait_for("tbody tr", "probed", "late", *warning[1:])
             (self.work / "busy").unlink()
 
@@ -641,7 +641,7 @@ class Test:
         page.wait_for(".card", "Rollouts of /app/", "step 1 of 2, applied on 1 of 2 hosts; baking")
         page.wait_for("tbody tr", "held")
         self.open("cluster").wait_for(".rollout", "A rollout of /app/ is running", "step 1 of 2")
-        page.activate(".rollout a", "Show it")
+        page.activate(".rollout a", "Details")
         page.wait_for(".card", "Rollouts of /app/")
         self.run("rollout", "promote", "/app")
         self.run("rollout", "set", "/app", "--bake", "0")
@@ -664,6 +664,7 @@ class Test:
         assert page.texts(".badge").count("undone") == 1 and not page.texts(f"{undone} .command")
         page.activate(f"{undone} > a", "Revision")
         page.wait_for(".body", "Its rollout has failed")
+        assert not page.texts(".command")
         page.activate(".body a", "revision")
         page.wait_for(".body .message", "rollback of revision")
         self.open("history?path=/app/&each=1").wait_for(f"{undone} .badge", "undone")
@@ -671,9 +672,12 @@ class Test:
     def fits_a_narrow_window(self) -> None:
         self.browser.resize(360, 700)
         odd = quote(b"/app/odd/" + ODD_NAME)
-        for view in ("cluster", "hosts", "history", "diff?from=1", "files", f"files?path={odd}"):
+        is_cut = "[...document.querySelectorAll('.card')].some(card => card.scrollWidth > card.clientWidth)"
+        files = ("files", "files?path=/app/conf", f"files?path={odd}")
+        for view in ("cluster", "hosts", "history", "diff?from=1", *files):
             self.open(view).wait_for(".card")
             assert self.browser.evaluate("document.documentElement.scrollWidth") <= 360, view
+            assert not self.browser.evaluate(is_cut), view
         self.browser.resize(900, 700)
         self.open("hosts").wait_for("td", "web2")
         assert self.browser.evaluate("document.querySelector('td').offsetWidth") > 150

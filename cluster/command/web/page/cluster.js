@@ -46,7 +46,7 @@ function headline(text) {
 function problemItem(problem) {
   const reasons = [...new Set(problem.reasons)].filter(Boolean);
   return tag(problem.isUrgent ? "li.urgent" : "li",
-    tag("p", headline(problem.text), " ", problem.link && element("a", {href: problem.link}, "Show them.")),
+    tag("p", headline(problem.text), " ", problem.link && element("a", {href: problem.link}, "Details")),
     reasons.slice(0, REASONS_MAX).map(reason => tag("p.mono", reason)),
     reasons.length > REASONS_MAX && tag("p.muted", `and ${counted(reasons.length - REASONS_MAX, "other message")}`),
     problem.advice && tag("p", problem.advice),
@@ -56,7 +56,7 @@ function problemItem(problem) {
 /** @param {Rollout} rollout */
 const rolloutLine = ({folder, state: name, progress}) => UNDER_WAY.has(name) && tag("p.rollout",
   tag("strong", `A rollout of ${decode(folder) || "all keys"} ${UNDER_WAY.get(name)}.`), " ",
-  progress && `${sentence(progress.split("\n")[0])} `, link("hosts", {}, "Show it."));
+  progress && `${sentence(progress.split("\n")[0])} `, link("hosts", {}, "Details"));
 
 /**
  * @param {Status} status

@@ -93,10 +93,11 @@ export const diff = {
     const isSingle = !command
       && (response.entry ? response.entry.count === 1 : files.length === 1 && !next && !params.after);
     const at = command ? String(command.revision) : revision || params.to;
+    const {undoneBy} = command || response.entry || {undoneBy: null};
     return [
       remarks(response),
       command ? commandOverview(command) : overview(response, isSingle ? files[0].commands : response.commands || []),
-      files.map(file => identified(file.key, fileCard(file, at, !isSingle))),
+      files.map(file => identified(file.key, fileCard(file, at, !isSingle && !undoneBy))),
       pager(params.after && buttonLink("diff", {...params, after: undefined}, "First files"),
         next && buttonLink("diff", {...params, after: next}, "More files")),
     ];

@@ -85,7 +85,7 @@ async function versions({path, revision}, context) {
     ];
   });
   return card("Versions", next && link("history", {path, each: "1"}, "All versions"),
-    rows.length ? table(["Revision.whole", "Time.time", "Author.text", "Change.label"], rows)
+    rows.length ? tag("div.stacked", table(["Revision.whole", "Time.time", "Author.text", "Change.label"], rows))
       : tag("p.note", "The history has no change of it."));
 }
 
@@ -109,7 +109,8 @@ function deletedList(path, {deleted, unlisted, next}, params) {
     link("files", {path: key, at: String(at)}, tag(key.endsWith("/") ? "span.folder" : "span.file",
       decode(key.length > path.length && path.endsWith("/") && key.startsWith(path) ? key.slice(path.length) : key))),
     moment(entry.time), authorOf(entry),
-    erasedMark({isErased}) || link("diff", {command: String(entry.revision), path: key}, "Undo"),
+    erasedMark({isErased}) ||
+      link("diff", {command: String(entry.revision), path: key}, entry.undoneBy ? "Show" : "Undo"),
   ]);
   return (rows.length > 0 || next || params.older) && card("Deleted", "Each name opens its last version",
     rows.length ? table(["Name.text", "Deleted.wide", "By.label", "Command.number"], rows)

@@ -68,7 +68,7 @@ const stateBadges = hosts =>
  * @param {Host[]} hosts
  */
 function group(name, hosts) {
-  const reasons = groupBy(hosts.filter(host => host.reason), host => host.reason);
+  const reasons = groupBy(hosts, host => host.problem || host.reason).filter(([reason]) => reason);
   const prefixes = groupBy(hosts, host => host.prefix).slice(0, REASONS_MAX).map(([path, [{wanted}]]) => tag("span",
     link("history", {path}, decode(path) || "all keys"),
     wanted !== null && wanted > 1 && [" at ", link("diff", {revision: String(wanted), path}, `revision ${wanted}`)]));
@@ -127,8 +127,8 @@ function list(hosts, all, params) {
     host.version,
   ]);
   return card(counted(hosts.length, "host"), "Failed and late ones first",
-    table(["Name.label", "Group.wide", "State", "Message.text", "Revision.number.wider", "Behind.number.wide",
-      "Seen.wide", "Version.wider"], rows),
+    tag("div.stacked", table(["Name.label", "Group.wide", "State", "Message.text", "Revision.number.wider",
+      "Behind.number.wide", "Seen.wide", "Version.wider"], rows)),
     pages > 1 && pager(page > 1 && buttonLink("hosts", {...params, page: String(page - 1)}, "Previous"),
       tag("span.muted", `Page ${page} of ${pages}`),
       page < pages && buttonLink("hosts", {...params, page: String(page + 1)}, "Next")));
