@@ -11,8 +11,9 @@ static enum err_code read_query(struct web_call *call, const struct history_scop
 {
     kv_rev since, until;
     enum err_code code = call_bounds(call, scope, &since, &until);
-    if (code || (code = call_read_rollouts(call)))
+    if (code)
         return code;
+    call_read_rollouts(call);
     /* "after" is the last revision of the previous page, so this one ends just below it. The first
      * page ends at until. */
     kv_rev ended_by = call_number(call, "after", 1, until, until + 1) - 1;

@@ -33,7 +33,7 @@ static bool is_within(const struct log_entry *entry, struct bytes folder)
             (change->from.size && !history_scope_contains(&scope, change->from)))
             return false;
     }
-    return true;
+    return !entry->is_cut; /* the changes that were not read may be elsewhere */
 }
 
 /* Returns the revision with which a failed rollout has undone entry, which begins at the revision
@@ -51,9 +51,10 @@ static kv_rev find_rollback(const struct web_call *call, const struct log_entry 
     return 0;
 }
 
-enum err_code call_read_rollouts(struct web_call *call)
+void call_read_rollouts(struct web_call *call)
 {
-    return rollout_overview_read(&call->client, true, &call->rollouts, &call->err);
+    if (rollout_overview_read(&call->client, true, &call->rollouts, &(struct err){0}) != ERR_OK)
+        CHECK(call->rollouts.count == 0);
 }
 
 json_t *web_entry(const struct web_call *call, const struct log_entry *entry, kv_rev first,

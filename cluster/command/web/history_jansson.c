@@ -54,8 +54,9 @@ enum err_code web_log(struct web_call *call)
                                      : revision_argument_scope(path);
     kv_rev since, until;
     enum err_code code = call_bounds(call, &scope, &since, &until);
-    if (code || (code = call_read_rollouts(call)))
+    if (code)
         return code;
+    call_read_rollouts(call);
     kv_rev last = call_number(call, "after", 1, until, until + 1) - 1;
     if (since >= last) {
         json_object_set_new(call->response, "entries", json_array());
@@ -387,12 +388,11 @@ enum err_code web_diff(struct web_call *call)
                         .files = json_array(),
                         .until_ms = deadline_after_ms(WEB_SEARCH_MS)};
     json_object_set_new(call->response, "files", diff.files);
-    enum err_code code = call_read_rollouts(call);
-    if (!code)
-        code = call_parameter(call, "command").size ? diff_command(&diff, path)
-               : call_parameter(call, "revision").size
-                   ? diff_revision(&diff, revision_argument_scope(path))
-                   : diff_range(&diff, path);
+    call_read_rollouts(call);
+    enum err_code code = call_parameter(call, "command").size ? diff_command(&diff, path)
+                         : call_parameter(call, "revision").size
+                             ? diff_revision(&diff, revision_argument_scope(path))
+                             : diff_range(&diff, path);
     patch_writer_release(&diff.writer);
     return code;
 }
