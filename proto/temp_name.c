@@ -49,6 +49,8 @@ bool temp_name_is_backup(struct bytes key)
 
 struct bytes temp_name_original(struct bytes name)
 {
+    if (bytes_starts_with(name, BYTES_LITERAL(".")) && cut_suffix(&name, ".un~"))
+        return bytes_skip(name, 1);
     if (cut_suffix(&name, "~")) {
         struct bytes stem = name;
         while (stem.size && stem.data[stem.size - 1] >= '0' && stem.data[stem.size - 1] <= '9')
@@ -56,7 +58,7 @@ struct bytes temp_name_original(struct bytes name)
         return cut_suffix(&stem, ".~") ? stem : name;
     }
     if (cut_backup_suffix(&name) || cut_suffix(&name, ".new") || cut_suffix(&name, ".tmp") ||
-        cut_suffix(&name, ".save"))
+        cut_suffix(&name, ".save") || cut_suffix(&name, "-journal") || cut_suffix(&name, "-wal"))
         return name;
     if (bytes_starts_with(name, BYTES_LITERAL("#")) && cut_suffix(&name, "#"))
         return bytes_skip(name, 1);

@@ -17,8 +17,9 @@ bool temp_name_is_swap(struct bytes key);
 bool temp_name_is_backup(struct bytes key);
 
 /* Returns NAME for NAME~, NAME.~1~, NAME.bak and the like, #NAME#, and .NAME.swp or .NAME.XXXXXX;
- * otherwise nothing. The result borrows from name. A reader of the deleted file also needs the
- * permissions of NAME. A wrong match only denies a read, but a missed one reveals secrets. */
+ * also for vim's .NAME.un~, and SQLite's NAME-journal and NAME-wal; otherwise nothing. The result
+ * borrows from name. A reader of the deleted file also needs the permissions of NAME, and erasing
+ * NAME erases it. A missed match reveals secrets. */
 struct bytes temp_name_original(struct bytes name);
 
 /* Return true if key is named like a backup of file, or like a draft from which file is saved. The

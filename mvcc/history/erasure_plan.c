@@ -10,6 +10,7 @@
 #include "mvcc/history/pins.h"
 #include "mvcc/history/plan.h"
 #include "mvcc/history/successor.h"
+#include "mvcc/index/changes.h"
 #include "mvcc/index/link_rows.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/system.h"
@@ -158,7 +159,7 @@ static enum err_code take_tree(struct search *search, struct bytes name, kv_rev 
 static bool is_named_after(struct bytes name, struct bytes file)
 {
     struct bytes original = temp_name_original(name);
-    bool is_hidden = name.size && name.data[0] == '.' && file.size && file.data[0] == '.';
+    bool is_hidden = temp_name_is_swap(name) && file.size && file.data[0] == '.';
     return original.size && (bytes_equal(original, file) ||
                              (is_hidden && bytes_equal(original, bytes_skip(file, 1))));
 }
@@ -169,7 +170,8 @@ static enum err_code take_copy(struct search *search, struct loaded_key *key, kv
 {
     if (!lives_have_current(key))
         return take_deleted(search, key, until);
-    if (!temp_name_is_swap(key->key) && !temp_name_is_backup(key->key))
+    if (bytes_starts_with(kv_lookup_of(key->key).name, BYTES_LITERAL(".")) &&
+        !temp_name_is_swap(key->key) && !temp_name_is_backup(key->key))
         return ERR_OK;
     if (key->lives[key->count - 1].first <= until && !is_in_paths(search, key->key))
         erasure_list_remark(&search->list, ERASURE_COPY, key->key, BYTES_EMPTY);
@@ -199,7 +201,7 @@ static enum err_code take_copies_with(struct search *search, const struct kv_loo
 /* Every name that temp_name_original reduces to that of file begins in one of these ways. */
 static enum err_code take_copies(struct search *search, struct bytes file, kv_rev until)
 {
-    static const char *const forms[][2] = {{"", "~"}, {"", "."}, {".", "."}, {"#", "#"}};
+    static const char *const forms[][2] = {{"", "~"}, {"", "."}, {"", "-"}, {".", "."}, {"#", "#"}};
     struct kv_lookup lookup = kv_lookup_of(file);
     struct buf prefix = {0};
     enum err_code code = ERR_OK;
@@ -234,6 +236,60 @@ static enum err_code take_predecessor(struct search *search, const struct key_li
         return take_tree(search, previous, until);
     code = take_deleted(search, key, until);
     return code ? code : take_copies(search, previous, until);
+}
+
+/* Takes the names of file_id that revision has removed. */
+static enum err_code take_unlinked(struct search *search, kv_rev revision, uint64_t file_id)
+{
+    const struct history_source *source = &search->source;
+    struct change_cursor changes;
+    struct change_row row;
+    enum err_code code;
+    change_cursor_init(&changes, source->view, (struct revision){revision, 0});
+    while (!(code = change_cursor_next(&changes, source->arena, &row, source->err)) &&
+           row.revision.main == revision) {
+        struct tree_side side;
+        struct loaded_key *key;
+        if (system_is_inside(row.key))
+            continue;
+        if ((code = tree_side_at(source, row.key, revision - 1, false, &side)) ||
+            (code = lives_load(&search->list.lives, row.key, &key)))
+            break;
+        struct key_life *life = lives_find_at(key, revision - 1);
+        if (life && !life_is_current(life) && life->last < revision &&
+            side.state.meta.file_id == file_id)
+            take(search, life);
+    }
+    change_cursor_release(&changes);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+/* Takes the hard links that the file has lost during life. Each loss has changed its record. */
+static enum err_code take_lost_links(struct search *search, const struct key_life *life)
+{
+    const struct history_source *source = &search->source;
+    struct bytes name = life->key->key;
+    struct loaded_key *record;
+    uint64_t links = UINT64_MAX; /* after the version at hand */
+    kv_rev changed = 0;
+    enum err_code code =
+        lives_load(&search->list.lives, part_key(PART_RECORD, name, source->arena), &record);
+    const struct key_life *records = code ? NULL : lives_find_at(record, life->last);
+    for (size_t i = 0; records && i < records->count && !code; i++) {
+        kv_rev revision = records->versions[i].mod.main;
+        struct tree_side side;
+        if (revision > life->last)
+            continue;
+        code = tree_side_at(source, name, revision > source->floor ? revision : source->floor,
+                            false, &side);
+        if (!code && side.state.meta.links > links && links)
+            code = take_unlinked(search, changed, side.state.meta.file_id);
+        if (revision <= life->first || revision <= source->floor)
+            break;
+        links = side.state.meta.links;
+        changed = revision;
+    }
+    return code;
 }
 
 /* Remarks on the names that a current file has outside the paths. */
@@ -290,6 +346,8 @@ static enum err_code expand(struct search *search, const struct key_life *life, 
         code = spare_if_outside(search, life);
     else if (has_outside)
         erasure_list_cover(&search->list, key_interval_of(search->arena, name));
+    if (!code && has_outside)
+        code = take_lost_links(search, life);
     return code ? code : erasure_list_add_life(&search->list, life);
 }
 

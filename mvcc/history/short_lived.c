@@ -8,6 +8,7 @@
 
 #define WORK_MAX 4000000 /* a change counts 1 */
 #define DELETION_WORK 50
+#define EARLIER_FILES_MAX 16                     /* a name that has had more counts as edited */
 #define VERSIONS_MAX (20 * ERASURE_VERSIONS_MAX) /* of one plan, unless one file has more */
 /* A file stays if it is below both this part of the average, and this size. */
 #define SPARED_PARTS 16
@@ -35,6 +36,26 @@ static enum err_code test_piece(const struct history_source *source, const struc
     return code;
 }
 
+/* Finds out whether the file of head continues one that is older than an hour. Many programs save
+ * by replacing the file. */
+static enum err_code test_edit(const struct history_source *source, const struct change_row *row,
+                               struct head head, bool *ret)
+{
+    *ret = true;
+    for (size_t i = 0; i < EARLIER_FILES_MAX && row->time - head.create_time <= SHORT_LIVED_NS;
+         i++) {
+        enum err_code code =
+            index_newest(source->view, row->key, head.create_revision - 1, &head, source->err);
+        if (!code && head.is_tombstone && row->time - head.mod_time <= SHORT_LIVED_NS)
+            code = index_newest(source->view, row->key, head.mod.main - 1, &head, source->err);
+        if (code || head.is_tombstone) {
+            *ret = false;
+            return code == ERR_NOT_FOUND ? ERR_OK : code;
+        }
+    }
+    return ERR_OK;
+}
+
 static enum err_code test_file(const struct history_source *source, const struct change_row *row,
                                const struct head *head, bool *ret)
 {
@@ -51,6 +72,10 @@ static enum err_code test_file(const struct history_source *source, const struct
         return code;
     code = life_find_next_name(source, &life, &next_name);
     if (code || next_name.size)
+        return code;
+    bool is_edit;
+    code = test_edit(source, row, *head, &is_edit);
+    if (code || is_edit)
         return code;
     code = tree_side_at(source, row->key, life.last, false, &side);
     *ret = !code && row->time - side.state.meta.birth <= SHORT_LIVED_NS;

@@ -2,7 +2,8 @@
  * history (cluster/member/history/short_lived_eraser.h).
  *
  * A file is *short-lived* if it was deleted within an hour of its birth. A rename keeps the birth,
- * and neither that nor a save is a deletion. The data of a write that was never saved counts too.
+ * and so does a save that replaces the file; neither is a deletion. The data of a write that was
+ * never saved counts too.
  * A *burst* is an hour in which short-lived content of more than a quarter of the quota was deleted.
  *
  * The first sixteenth of the quota in a burst stays, as the oldest history does in a full quota

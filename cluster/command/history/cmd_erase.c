@@ -12,6 +12,7 @@
 #include "proto/base/readable.h"
 #include "proto/erasure.h"
 #include "proto/history_edit.h"
+#include "proto/level.h"
 
 #define ASKED_ITEMS_MAX 10 /* shown before the question */
 
@@ -295,6 +296,14 @@ static int erase(struct erase_command *command)
     return status;
 }
 
+/* The member would refuse too, but only after scrub_prepare has saved. */
+static enum err_code check_level(struct erase_command *command, struct err *err)
+{
+    enum err_code code =
+        client_require_level(&command->invocation.client, LEVEL_ERASURES, "an erasure", err);
+    return code == ERR_NOT_CAPABLE ? err_set(err, code, LEVEL_ERASURES_NEEDED) : code;
+}
+
 static int run(struct erase_command *command)
 {
     struct plan plan;
@@ -305,6 +314,8 @@ static int run(struct erase_command *command)
     if (status != CMD_OK)
         return status;
     enum err_code code = read_plan(command, &plan, &err);
+    if (!code && !command->is_dry_run)
+        code = check_level(command, &err);
     if (!code && !command->is_dry_run)
         code = confirm(command, &plan, &err);
     if (code)
