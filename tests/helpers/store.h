@@ -11,8 +11,8 @@
 enum err_code store_hash(struct store *store, uint64_t *ret, struct err *err) MUST_USE;
 
 /* Compares heads with versions, versions with revisions and values, owners, names with keys as far
- * as their heads go, leases with their keys, and the counts of keys. CORRUPT describes the first
- * mismatch. Otherwise as store_hash. */
+ * as their heads go, leases with their keys, erased versions with the erased floor, and the counts
+ * of keys. CORRUPT describes the first mismatch. Otherwise as store_hash. */
 enum err_code store_validate(struct store *store, struct err *err) MUST_USE;
 
 /* Recomputes column d from the live keys at revision at, the newest, and compares row by row. CORRUPT:

@@ -25,6 +25,7 @@ struct walker {
     struct bytes inline_value;
     bool is_first;                      /* of its key */
     bool is_kept;                       /* by a finished walk */
+    kv_rev superseded;                  /* by the next version of its key; 0: it is the first */
     bool below_floor;                   /* a version of this key at or below the floor was seen */
 };
 
@@ -59,7 +60,7 @@ static void seek_column(struct walker *walker, enum column column)
 /* Takes the row of column k under the iterator. */
 static enum err_code version_take(struct walker *walker, struct err *err)
 {
-    kv_rev floor = walker->store->floor;
+    kv_rev floor = walker->store->floor, later = walker->head.mod.main;
     arena_clear(&walker->arena);
     buf_clear(&walker->key);
     enum err_code code =
@@ -68,6 +69,7 @@ static enum err_code version_take(struct walker *walker, struct err *err)
     if (code)
         return code;
     walker->is_first = !bytes_equal(buf_bytes(&walker->key), buf_bytes(&walker->last));
+    walker->superseded = walker->is_first ? 0 : later;
     if (walker->is_first) {
         buf_assign(&walker->last, buf_bytes(&walker->key));
         walker->below_floor = false;
@@ -84,7 +86,7 @@ static enum err_code version_take(struct walker *walker, struct err *err)
 static enum err_code value_of(struct walker *walker, struct bytes *ret, struct err *err)
 {
     *ret = walker->inline_value;
-    if (walker->head.is_tombstone || walker->head.is_inline)
+    if (walker->head.is_tombstone || walker->head.is_inline || walker->head.is_erased)
         return ERR_OK;
     return index_stored(&walker->view, &walker->head, &walker->arena, ret, err);
 }
@@ -207,10 +209,22 @@ static enum err_code head_check(struct walker *walker, struct err *err)
                    (long long)walker->head.mod.main);
 }
 
+/* R1 and R3 of mvcc/store/erase.h. */
+static enum err_code erased_check(const struct walker *walker, struct err *err)
+{
+    kv_rev floor = store_erased_floor(walker->store);
+    if (!walker->head.is_erased || (walker->superseded && walker->superseded <= floor))
+        return ERR_OK;
+    return err_set(err, ERR_CORRUPT, "key '%.*s': its version of revision %lld is erased, but revision %lld still has it",
+                   (int)walker->key.size, (const char *)walker->key.data, (long long)walker->head.mod.main, (long long)floor);
+}
+
 static enum err_code version_check(struct walker *walker, struct totals *totals, struct err *err)
 {
     struct bytes value;
     enum err_code code = version_take(walker, err);
+    if (!code)
+        code = erased_check(walker, err);
     if (!code && walker->is_first)
         code = head_check(walker, err);
     if (!code)
@@ -225,7 +239,7 @@ static enum err_code version_check(struct walker *walker, struct totals *totals,
     totals->versions += walker->head.mod.main > walker->store->floor;
     if (walker->head.is_tombstone)
         return ERR_OK;
-    totals->large += !walker->head.is_inline;
+    totals->large += !walker->head.is_inline && !walker->head.is_erased;
     if (!walker->is_first)
         return ERR_OK;
     struct bytes system = BYTES_LITERAL(KV_SYSTEM_PREFIX);
