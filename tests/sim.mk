@@ -16,6 +16,7 @@ SIM_SOURCES = \
 	tests/sim/fault/faults.c tests/sim/fault/faults_internal.h tests/sim/fault/damage.c tests/sim/fault/silent.c tests/sim/fault/operator.c tests/sim/fault/joiners.c \
 	tests/sim/fault/stops.c tests/sim/fault/disaster.c tests/sim/door/sim_home.c tests/sim/door/sim_home.h \
 	tests/sim/fault/rot.c tests/sim/fault/rot.h \
+	tests/sim/fault/held_walks.c tests/sim/fault/held_walks.h tests/sim/world/clients_erase.c \
 	tests/sim/fault/mutants.c tests/sim/fault/mutants.h \
 	tests/sim/door/sim_folder.c tests/sim/door/sim_folder.h \
 	tests/sim/world/sim_host.c tests/sim/world/sim_host.h tests/sim/world/sim_join.c tests/sim/world/sim_join.h \

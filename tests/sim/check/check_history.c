@@ -57,21 +57,31 @@ static const struct sim_effect *find(const struct effects *effects, uint64_t ses
 
 static void note_floor(struct checks *checks, raft_index index)
 {
-    kv_rev revision = sim_model_floor(checks->model);
-    if (revision == (checks->floor_count ? checks->floors[checks->floor_count - 1].revision : 0))
+    kv_rev revision = sim_model_floor(checks->model), content = sim_model_content_floor(checks->model);
+    struct seen_floor last = checks->floor_count ? checks->floors[checks->floor_count - 1] : (struct seen_floor){0};
+    if (revision == last.revision && content == last.content)
         return;
     if (checks->floor_count == checks->floor_capacity) {
         checks->floor_capacity = checks->floor_capacity ? 2 * checks->floor_capacity : 32;
         checks->floors =
             mem_xrealloc(checks->floors, checks->floor_capacity * sizeof *checks->floors);
     }
-    checks->floors[checks->floor_count++] = (struct seen_floor){revision, index};
+    checks->floors[checks->floor_count++] = (struct seen_floor){revision, content, index};
 }
 
 bool check_may_be_compacted(struct world *world, kv_rev revision, int64_t told_ns)
 {
     const struct checks *checks = checks_of(world);
     for (size_t i = checks->floor_count; i > 0 && checks->floors[i - 1].revision > revision; i--)
+        if (checks->committed[checks->floors[i - 1].index - 1].seen_ns <= told_ns)
+            return true;
+    return false;
+}
+
+bool check_may_lack_content(struct world *world, kv_rev revision, int64_t told_ns)
+{
+    const struct checks *checks = checks_of(world);
+    for (size_t i = checks->floor_count; i > 0 && checks->floors[i - 1].content > revision; i--)
         if (checks->committed[checks->floors[i - 1].index - 1].seen_ns <= told_ns)
             return true;
     return false;
@@ -91,6 +101,8 @@ static void replay(struct world *world, struct effects *ret)
             world->totals.faults[WORLD_restores] += effect.action == HISTORY_RESTORE;
             world->totals.faults[WORLD_pins] += effect.action == HISTORY_PIN;
             world->totals.faults[WORLD_released_pins] += effect.action == HISTORY_UNPIN;
+            world->totals.faults[WORLD_erasures] += effect.has_erased && effect.session;
+            world->totals.faults[WORLD_refused_erased] += effect.needs_erased;
         }
         world->totals.faults[WORLD_alarms] += effect.raises_alarm;
         world->totals.faults[WORLD_shortened_histories] += effect.is_shortened;
@@ -146,6 +158,14 @@ static const char *range_differs(const struct sim_model *model, const struct kv_
     return total == result->total ? NULL : "the number of keys is wrong";
 }
 
+/* Reads of the past name one key. Returns its version if that was erased, now or later. */
+static const struct sim_version *erased_version(struct world *world, const struct kv_range *range)
+{
+    const struct sim_version *version =
+        range->revision ? sim_model_at(checks_of(world)->model, range->key, range->revision) : NULL;
+    return version && version->erased ? version : NULL;
+}
+
 /* A read of the past. What a member had when it was asked it has until it answers, unless it opened another
  * store meanwhile; one that was fetched anew may hold less. */
 static bool is_rightly_refused(struct world *world, const struct operation *operation)
@@ -153,8 +173,10 @@ static bool is_rightly_refused(struct world *world, const struct operation *oper
     kv_rev revision = operation->request.range.revision;
     if (revision == 0)
         return false;
+    const struct sim_version *erased = erased_version(world, &operation->request.range);
     if (operation->code == ERR_COMPACTED)
-        return check_may_be_compacted(world, revision, operation->answered_ns);
+        return check_may_be_compacted(world, revision, operation->answered_ns) ||
+               (erased && checks_of(world)->committed[erased->erased - 1].seen_ns <= operation->answered_ns);
     return operation->code == ERR_FUTURE &&
            (revision > operation->newest || operation->store_changed);
 }
@@ -184,7 +206,10 @@ static void check_read(struct world *world, const struct operation *operation)
         fail(world, operation, "it was told of a revision that its member did not have");
         return;
     }
-    const char *what = range_differs(model, &request->range, &request->result.range, at);
+    const struct sim_version *erased = erased_version(world, &request->range);
+    const char *what = erased && erased->erased_by <= request->revision
+                           ? "it has read a version that its member had erased"
+                           : range_differs(model, &request->range, &request->result.range, at);
     if (what)
         fail(world, operation, what);
 }
@@ -221,6 +246,8 @@ static bool was_refused_unproposed(const struct world *world, const struct opera
 {
     const struct kv_request *request = &operation->request;
     bool needs_room = request->kind == KV_TXN || request->kind == KV_LEASE_GRANT || request->kind == KV_HISTORY_CHANGE;
+    if (operation->kind == OP_ERASE)    /* it needs no room, but a level */
+        return operation->code == ERR_NOT_CAPABLE && request->number == 0 && operation->cluster_level < LEVEL_ERASURES;
     return operation->code == ERR_NO_SPACE && needs_room && request->number == 0 &&
            request->revision == 0 && world->was_full;
 }

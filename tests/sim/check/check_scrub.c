@@ -1,6 +1,7 @@
 /* When a member reports a scrub as finished, its disk has no byte of a secret that the scrub
- * deletes. Its files are searched at that moment; the replay of the log decides later what had to
- * be gone. Stores in LevelDB are not searched: tests/script/scrub decodes their tables. */
+ * deletes, or that was erased before it. Its files are searched at that moment; the replay of the
+ * log decides later what had to be gone. Stores in LevelDB are not searched: tests/script/scrub
+ * decodes their tables. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -84,23 +85,48 @@ void check_scrub(struct world *world, struct sim_host *host)
     if (!is_news)
         return;
     world->totals.faults[WORLD_scrubs]++;
+    if (search.scrub > checks_of(world)->last_scrub)
+        checks_of(world)->last_scrub = search.scrub;
     if (disk_list(sim_disk_door(host->disk), "wal", search_file, &search, NULL) != ERR_OK)
         return; /* the process is dying */
     if (host->memory)
         search_store(&search);
 }
 
+static kv_rev floor_after(const struct checks *checks, raft_index index)
+{
+    kv_rev floor = 0;
+    for (size_t i = 0; i < checks->floor_count && checks->floors[i].index <= index; i++)
+        floor = checks->floors[i].revision;
+    return floor;
+}
+
+/* Counts the secrets that the last finished scrub had to remove only because they were erased. */
+static void count_erased(struct world *world)
+{
+    const struct checks *checks = checks_of(world);
+    kv_rev floor = floor_after(checks, checks->last_scrub);
+    char text[SECRET_SIZE];
+    for (size_t i = 0; checks->last_scrub && i < world->clients->operation_count; i++) {
+        const struct operation *operation = world->clients->operations[i];
+        struct bytes secret = past_secret(operation->tag, text);
+        world->totals.faults[WORLD_scrubbed_erasures] +=
+            operation->kind == OP_SECRET &&
+            sim_model_is_erased(checks->model, secret, floor, checks->last_scrub) &&
+            !sim_model_is_erased(checks->model, secret, floor, 0);
+    }
+}
+
 void check_scrubs_end(struct world *world)
 {
     const struct checks *checks = checks_of(world);
+    count_erased(world);
     for (size_t at = 0; at < checks->secrets_found.size; at += sizeof(struct finding)) {
         struct finding finding;
         char secret[SECRET_SIZE];
-        kv_rev floor = 0;
         memcpy(&finding, checks->secrets_found.data + at, sizeof finding);
-        for (size_t i = 0; i < checks->floor_count && checks->floors[i].index <= finding.scrub; i++)
-            floor = checks->floors[i].revision;
-        if (sim_model_is_erased(checks->model, past_secret(finding.tag, secret), floor))
+        if (sim_model_is_erased(checks->model, past_secret(finding.tag, secret),
+                                floor_after(checks, finding.scrub), finding.scrub))
             world_fail(world,
                        "host %" PRIu64 " has finished the scrub of entry %" PRIu64
                        ", and its %s has the secret of tag %" PRIu64,

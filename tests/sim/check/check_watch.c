@@ -24,7 +24,7 @@ static bool previous_differs(struct world *world, const struct watcher *watcher,
     const struct sim_version *previous = sim_model_at(model, event->key->key, before);
     if (!told->has_previous)
         return watcher->want_previous && previous &&
-               !check_may_be_compacted(world, before, told->told_ns);
+               !check_may_lack_content(world, before, told->told_ns);
     return !watcher->want_previous || !previous || told->previous_revision != previous->revision ||
            !bytes_equal(told->previous, previous->value);
 }
@@ -80,11 +80,11 @@ static void check_segment(struct world *world, const struct watcher *watcher, kv
                    (int)watcher->key.size, watcher->key.data, from, to, told, count, what);
 }
 
-/* Whether the log had compacted to this revision when that was told, by then at the latest. */
+/* Whether the log had compacted or erased up to this revision when that was told, by then at the latest. */
 static bool was_floor(const struct checks *checks, kv_rev revision, int64_t told_ns)
 {
     for (size_t i = 0; i < checks->floor_count; i++)
-        if (checks->floors[i].revision == revision)
+        if (checks->floors[i].content == revision)
             return checks->committed[checks->floors[i].index - 1].seen_ns <= told_ns;
     return false;
 }

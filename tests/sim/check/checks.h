@@ -17,7 +17,7 @@
  *   check_emptied.c   an emptied voter never takes part again, nor one that has not met the others
  *   check_stop.c      without a majority of good copies nothing is decided, and the rest stays up
  *   check_past.c      pins equal their sources; notes name member and author; logs and times are right
- *   check_scrub.c     a member that has finished a scrub has no byte of a deleted secret
+ *   check_scrub.c     a member that has finished a scrub has no byte of a deleted or erased secret
  *   check_progress.c  slowness costs no leadership and no request (check_progress.h; only in slow runs)
  *   check_watch.c     events ordered, unique, complete, whole; watches can be resumed
  *

@@ -91,8 +91,8 @@ struct seen_change {            /* of the membership, that somebody asked for */
     raft_index index;           /* the entry that brought it about */
 };
 
-struct seen_floor {             /* a compaction of the log */
-    kv_rev revision;
+struct seen_floor {             /* a compaction or an erasure of the log */
+    kv_rev revision, content;   /* sim_model_floor and sim_model_content_floor after it */
     raft_index index;           /* of its entry */
 };
 
@@ -123,6 +123,7 @@ struct checks {
     uint64_t frames_again;
     int64_t frame_again_ns;
     struct buf secrets_found;           /* see check_scrub.c */
+    raft_index last_scrub;              /* that a member has finished */
     struct rand rand;                   /* which states are looked at: no part of the run */
 };
 
@@ -150,6 +151,8 @@ void check_history(struct world *world);
 /* After the replay: whether a member may have compacted this revision by that time of the world. None has
  * compacted more than the log had. */
 bool check_may_be_compacted(struct world *world, kv_rev revision, int64_t told_ns);
+/* The same for watches, to which an erasure is a compaction. */
+bool check_may_lack_content(struct world *world, kv_rev revision, int64_t told_ns);
 /* The entry at index did that, in the replay. */
 void check_lease_entry(struct world *world, raft_index index, const struct sim_effect *effect);
 /* The replay is over. is_quiet: nobody has asked for anything for a long time. */

@@ -60,6 +60,11 @@ static bool is_of_damage(enum mutant mutant)
     return strncmp(mutant_name(mutant), "DAMAGE_", strlen("DAMAGE_")) == 0;
 }
 
+static bool is_of_erasures(enum mutant mutant)
+{
+    return strncmp(mutant_name(mutant), "ERASURE_", strlen("ERASURE_")) == 0;
+}
+
 /* Some are searched for with the seeds that concentrate on reads, on space or on slowness. */
 static bool suits(enum mutant mutant, uint64_t seed)
 {
@@ -67,7 +72,7 @@ static bool suits(enum mutant mutant, uint64_t seed)
         return false;
     if (strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0)
         return seed % SIM_READ_SEED_STEP == 0;
-    if (is_of_damage(mutant))
+    if (is_of_damage(mutant) || is_of_erasures(mutant))
         return seed % SIM_READ_SEED_STEP != 0 && !sim_seed_is_of_space(seed) && !sim_seed_is_slow(seed);
     return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || sim_seed_is_of_space(seed);
 }
@@ -78,6 +83,10 @@ static void focus(enum mutant mutant, int64_t *value)
     if (is_of_damage(mutant)) {
         value[SIM_rot] = 1000;
         value[SIM_verify] = 400;
+    } else if (is_of_erasures(mutant)) {
+        value[SIM_erasures] = 150;
+        value[SIM_compactions] = 30;
+        value[SIM_held_walks] = 500;
     } else if (mutant == MUTANT_FORMER_NOT_TOLD) {
         value[SIM_disaster] = 1000;
         value[SIM_members] = 3;

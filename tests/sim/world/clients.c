@@ -264,6 +264,10 @@ static enum operation_kind draw_kind(struct world *world, struct client *client)
     bool has_past = !world->old_until_ns || PARAM(world->params, old_level) >= LEVEL_MOUNTS;
     if (has_past && (int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, scrubs))
         return OP_SCRUB;
+    if (client->has_erased && rand_below(&client->rand, 8) == 0)
+        return OP_SCRUB;
+    if (has_past && (int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, erasures))
+        return rand_below(&client->rand, 2) ? OP_ERASE : OP_SECRET;
     if (has_past && (int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, past))
         return past_draw_kind(world, client);
     if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, leases)) {
@@ -286,6 +290,7 @@ static void fill_in(struct world *world, struct client *client, struct operation
     case OP_GET_PIN:
     case OP_LOG:
     case OP_TIME: past_fill_in(client, operation, host); break;
+    case OP_ERASE: erase_fill_in(client, operation, host); break;
     case OP_SECRET:
     case OP_PUT: ask_put(world, client, operation); break;
     case OP_COMPARE_AND_PUT: ask_compare(world, client, operation); break;
@@ -384,6 +389,7 @@ static void answered(struct kv_request *request, enum err_code code)
     }
     world->clients->unknown +=
         operation->outcome == OPERATION_OPEN || operation->outcome == OPERATION_UNKNOWN;
+    client->has_erased = operation->kind == OP_ERASE && code == ERR_OK;
     client->open = NULL;
     client->next_ns = world->now_ns + (int64_t)rand_below(
                           &client->rand, (uint64_t)PARAM(world->params, think_us) * 1000 + 1);
@@ -417,6 +423,7 @@ static void ask(struct world *world, struct client *client, struct sim_host *hos
     operation->reopenings = host->node->reopen.times;
     operation->store_changed = is_reopening(host);
     operation->level = host->level;
+    operation->cluster_level = node_membership(host->node)->level;
     if (operation->tag % 5) {
         operation->author = (struct author){.has_uid = true, .uid = (uint32_t)operation->tag};
         snprintf(operation->author.program, sizeof operation->author.program, "client-%u", (unsigned)(uint8_t)client->number);

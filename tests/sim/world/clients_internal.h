@@ -20,6 +20,7 @@ enum operation_kind {
     OP_SCRUB, OP_RESTORE, OP_PIN, OP_UNPIN,
     OP_GET_PIN,             /* all keys of a pin */
     OP_LOG, OP_TIME,        /* queries of history */
+    OP_ERASE,               /* of old versions, and of some that must stay */
     OP_KIND_COUNT
 };
 
@@ -38,6 +39,7 @@ struct operation {
     struct kv_compare compare;
     struct kv_op ops[3];
     unsigned level;                     /* that its host's program knew when that was asked */
+    unsigned cluster_level;             /* that its host had applied then */
     struct author author;
     struct history_change change;
     struct history_query query;
@@ -55,6 +57,7 @@ struct client {
     struct bytes seen_key;              /* of its last read or write, and how it was */
     kv_rev seen_revision;
     bool asked_write, has_written;      /* since the healing: its last request was a put; one was acknowledged */
+    bool has_erased;                    /* its last request was an erasure, which a scrub may follow */
     int64_t lease;                      /* its own; 0: none */
 };
 
@@ -118,6 +121,9 @@ enum operation_kind past_draw_kind(const struct world *world, struct client *cli
 void past_fill_in(struct client *client, struct operation *operation, struct sim_host *host);
 /* Returns the text that only the value of this tag has. It is written to ret. */
 struct bytes past_secret(uint64_t tag, char ret[SECRET_SIZE]);
+
+/* clients_erase.c */
+void erase_fill_in(struct client *client, struct operation *operation, struct sim_host *host);
 
 /* watchers.c */
 void watchers_init(struct world *world, struct clients *clients, struct rand *rand);

@@ -101,6 +101,8 @@ void past_fill_in(struct client *client, struct operation *operation, struct sim
     struct kv_request *request = &operation->request;
     if (operation->kind == OP_SCRUB) {
         kv_rev back = rand_below(&client->rand, 2) ? 0 : (kv_rev)rand_below(&client->rand, 100);
+        if (client->has_erased) /* as "concordfs erase": no history is deleted */
+            back = operation->newest;
         request->kind = KV_COMPACT;
         request->privileged = true;
         request->compact =

@@ -2,10 +2,12 @@
 
 #include <stdlib.h>
 
+#include "mvcc/index/pinned.h"
 #include "proto/base/arena.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/erasure.h"
 #include "proto/kv_pb.h"
 #include "proto/quota_room.h"
 
@@ -30,6 +32,12 @@ struct sim_tag {
     kv_rev revision;
 };
 
+struct erased_copy {                    /* of a released pin */
+    kv_rev pin;
+    const struct sim_key *key;
+    raft_index index;
+};
+
 struct sim_model {
     struct sim_key **keys;              /* ascending */
     size_t key_count, key_capacity;
@@ -43,10 +51,12 @@ struct sim_model {
     size_t tag_capacity;
     struct sim_pin *pins;
     size_t pin_count, pin_capacity;
+    struct erased_copy *copies;
+    size_t copy_count, copy_capacity;
     kv_time *times;                     /* of the revisions from 2 on */
     size_t time_count, time_capacity;
     bool was_set_back;
-    kv_rev revision, floor;
+    kv_rev revision, floor, erased_floor;
     uint64_t overdraft;                 /* of used: what mounts took while space was short */
     kv_time clock;
     bool is_alarmed;                    /* what puts, or grants, is refused */
@@ -92,6 +102,7 @@ void sim_model_free(struct sim_model *model)
     free(model->leases);
     free(model->tags);
     free(model->pins);
+    free(model->copies);
     free(model->times);
     free(model->due);
     free(model);
@@ -215,6 +226,7 @@ static void put(struct sim_model *model, struct bytes key, struct bytes value, i
                          .create_revision = before ? before->create_revision : revision,
                          .version = before ? before->version + 1 : 1,
                          .lease = lease,
+                         .place = revision,
                          .value = arena_copy(&model->values, value),
                      });
 }
@@ -360,7 +372,7 @@ static enum err_code check_leases(const struct sim_model *model, const struct kv
     return ERR_OK;
 }
 
-static uint64_t live_bytes(const struct sim_model *model)
+static uint64_t count_live_bytes(const struct sim_model *model)
 {
     uint64_t bytes = model->lease_count * LEASE_BYTES;
     for (size_t i = 0; i < model->key_count; i++) {
@@ -386,7 +398,7 @@ static enum err_code check_quota(const struct sim_model *model, const struct kv_
     }
     if (!has_put || model->used + bytes <= bound)
         return ERR_OK;
-    struct quota_usage usage = {.used = model->used, .live = live_bytes(model), .limit = model->quota};
+    struct quota_usage usage = {.used = model->used, .live = count_live_bytes(model), .limit = model->quota};
     ret->fits_live = bytes <= quota_room(&usage);
     return ERR_NO_SPACE;
 }
@@ -504,6 +516,21 @@ static bool is_restored(const struct sim_model *model, const struct history_chan
            !(knows_leases(model, change) && old && old->lease);
 }
 
+/* Erased content is known to equal the current one only if both are stored in one place. A pin has copies of its own. */
+static bool needs_erased(const struct sim_model *model, const struct history_change *change, kv_rev source)
+{
+    for (size_t i = 0; i < model->key_count && !kv_is_pin(change->revision); i++) {
+        const struct sim_key *key = model->keys[i];
+        const struct sim_version *old = sim_model_at(model, key->key, source);
+        if (!old || !old->erased || !sim_model_in_scope(&change->scope, key->key))
+            continue;
+        if (change->action == HISTORY_PIN ||
+            (is_restored(model, change, key, source) && !(live(key) && live(key)->place == old->place)))
+            return true;
+    }
+    return false;
+}
+
 static enum err_code restore(struct sim_model *model, const struct history_change *change, kv_rev source)
 {
     for (size_t i = 0; i < model->key_count && model->is_alarmed; i++)
@@ -520,7 +547,9 @@ static enum err_code restore(struct sim_model *model, const struct history_chang
         if (!needs_put(key, old))
             continue;
         const struct sim_lease *lease = kv_is_pin(change->revision) ? NULL : lease_find(model, old->lease);
+        kv_rev place = old->value.size > VALUE_INLINE_MAX ? old->place : model->revision + 1;
         put(model, key->key, old->value, lease && !lease->owner ? lease->id : 0);
+        key->versions[key->count - 1].place = place;
     }
     for (size_t i = model->first_event; i < model->event_count; i++)
         model->events[i].is_unordered = true;
@@ -543,7 +572,8 @@ static enum err_code pin(struct sim_model *model, const struct history_change *c
 }
 
 /* ret: what the change adds to the note of its revision. */
-static enum err_code apply_history(struct sim_model *model, const struct history_change *change, struct note *ret)
+static enum err_code apply_history(struct sim_model *model, const struct history_change *change, struct note *ret,
+                                   struct sim_effect *effect)
 {
     struct sim_pin *named = change->action == HISTORY_RESTORE ? NULL : pin_named(model, change);
     *ret = (struct note){.action = change->action, .pin = change->name};
@@ -556,6 +586,9 @@ static enum err_code apply_history(struct sim_model *model, const struct history
         return code;
     if (!change->may_be_empty && !scope_exists(model, &change->scope, ret->source))
         return ERR_NOT_FOUND;
+    effect->needs_erased = needs_erased(model, change, ret->source);
+    if (effect->needs_erased)
+        return ERR_COMPACTED;
     if (change->action == HISTORY_PIN)
         return pin(model, change, ret->source);
     if (kv_is_pin(change->revision))
@@ -563,18 +596,79 @@ static enum err_code apply_history(struct sim_model *model, const struct history
     return restore(model, change, ret->source);
 }
 
-static bool is_pinned(const struct sim_model *model, const struct sim_key *key, size_t version, kv_rev floor)
+/* ---- erasures ---- */
+
+/* Returns true if what was superseded at this revision (0: never) is superseded at bound, and not compacted. */
+static bool is_erasable(const struct sim_model *model, kv_rev superseded, kv_rev bound)
+{
+    return superseded > model->floor && superseded <= bound;
+}
+
+static bool is_copy_erased(const struct sim_model *model, const struct sim_pin *pin, const struct sim_key *key, raft_index index)
+{
+    for (size_t i = 0; i < model->copy_count; i++)
+        if (model->copies[i].pin == pin->created && model->copies[i].key == key)
+            return model->copies[i].index <= index;
+    return false;
+}
+
+static bool erase_copy(struct sim_model *model, const struct erasure_version *listed, kv_rev bound, raft_index index)
+{
+    const struct sim_pin *one = sim_model_find_pin(model, KV_PIN_BASE + listed->main);
+    const struct sim_key *key = key_find(model, pin_copied_key(listed->key));
+    if (!one || !key || !sim_model_in_scope(&one->scope, key->key) || !sim_model_at(model, key->key, one->source) ||
+        !is_erasable(model, one->released, bound) || is_copy_erased(model, one, key, index))
+        return false;
+    GROW(model->copies, model->copy_count, model->copy_capacity);
+    model->copies[model->copy_count++] = (struct erased_copy){one->created, key, index};
+    return true;
+}
+
+/* Values are shared only after restores and pins, when the quota is not exact anyway. */
+static bool erase_version(struct sim_model *model, const struct erasure_version *listed, kv_rev bound, raft_index index)
+{
+    struct sim_key *key = is_system(listed->key) ? NULL : key_find(model, listed->key);
+    for (size_t i = 0; key && i + 1 < key->count; i++) {
+        struct sim_version *version = &key->versions[i];
+        if (version->revision != listed->main || !version->value.size || version->erased ||
+            !is_erasable(model, version[1].revision, bound))
+            continue;
+        version->erased = index;
+        version->erased_by = model->revision + 1;
+        credit(model, version->value.size);
+        return true;
+    }
+    return false;
+}
+
+static enum err_code apply_erasure(struct sim_model *model, const struct history_change *change, raft_index index,
+                                   struct sim_effect *ret)
+{
+    struct erasure_cursor cursor = {.list = cursor_of(change->edits)};
+    if (change->revision > model->revision)
+        return ERR_FUTURE;
+    while (erasure_cursor_next(&cursor))
+        if (cursor.version.sub != SIM_SUB_MISSING)
+            ret->has_erased |= (pin_is_copy(cursor.version.key) ? erase_copy : erase_version)(model, &cursor.version,
+                                                                                              change->revision, index);
+    if (ret->has_erased && change->revision > model->erased_floor)
+        model->erased_floor = change->revision;
+    return ERR_OK;
+}
+
+static bool is_pinned(const struct sim_model *model, const struct sim_key *key, size_t version, kv_rev floor, raft_index index)
 {
     for (size_t i = 0; i < model->pin_count; i++) {
         const struct sim_pin *one = &model->pins[i];
         if ((!one->released || one->released > floor) && sim_model_in_scope(&one->scope, key->key) &&
+            !is_copy_erased(model, one, key, index) &&
             sim_model_at(model, key->key, one->source) == &key->versions[version])
             return true;
     }
     return false;
 }
 
-bool sim_model_is_erased(const struct sim_model *model, struct bytes text, kv_rev floor)
+bool sim_model_is_erased(const struct sim_model *model, struct bytes text, kv_rev floor, raft_index index)
 {
     bool was_written = false;
     for (size_t i = 0; i < model->key_count; i++) {
@@ -583,7 +677,9 @@ bool sim_model_is_erased(const struct sim_model *model, struct bytes text, kv_re
             struct bytes value = key->versions[k].value;
             if (!value.size || !memmem(value.data, value.size, text.data, text.size))
                 continue;
-            if (k + 1 == key->count || key->versions[k + 1].revision > floor || is_pinned(model, key, k, floor))
+            bool is_compacted = k + 1 < key->count && key->versions[k + 1].revision <= floor;
+            bool is_erased = key->versions[k].erased && key->versions[k].erased <= index;
+            if (!(is_compacted || is_erased) || is_pinned(model, key, k, floor, index))
                 return false;
             was_written = true;
         }
@@ -750,8 +846,12 @@ static void do_request(struct sim_model *model, const struct entry_request *requ
     model->first_event = before;
     model->deleted = 0;
     struct note note = {0};
-    ret->code = request->kind == ENTRY_HISTORY ? apply_history(model, &request->change, &note)
-                                               : apply_request(model, request, index, ret);
+    bool is_erasure = request->kind == ENTRY_HISTORY && request->change.action == HISTORY_ERASE;
+    ret->code = is_erasure                       ? apply_erasure(model, &request->change, index, ret)
+                : request->kind == ENTRY_HISTORY ? apply_history(model, &request->change, &note, ret)
+                                                 : apply_request(model, request, index, ret);
+    if (ret->has_erased && request->author.size)        /* the leader's own erasures make no revision */
+        note.action = HISTORY_ERASE;
     ret->changed = model->event_count > before || (!ret->code && note.action && note.action != HISTORY_RESTORE);
     if (ret->changed && request->author.size)
         put_note(model, request->author, &note);
@@ -811,6 +911,11 @@ void sim_model_apply(struct sim_model *model, raft_index index, enum entry_type 
 
 kv_rev sim_model_revision(const struct sim_model *model) { return model->revision; }
 kv_rev sim_model_floor(const struct sim_model *model) { return model->floor; }
+
+kv_rev sim_model_content_floor(const struct sim_model *model)
+{
+    return model->erased_floor > model->floor ? model->erased_floor : model->floor;
+}
 
 kv_time sim_model_time(const struct sim_model *model, kv_rev revision) { return model->times[revision - 2]; }
 bool sim_model_was_set_back(const struct sim_model *model) { return model->was_set_back; }

@@ -2,8 +2,8 @@
  * replayed in it one by one; it says what each must have answered, and what stood where at any revision.
  *
  * It knows what clients of the simulator ask for: txns of puts, deletes, ranges and compares without nesting,
- * compactions, leases, sessions, the quota, notes, restores and pins; not renames, records, names. Restores and pins write
- * records, so its quota is not exact after them.
+ * compactions, leases, sessions, the quota, notes, restores, pins and erasures; not renames, records, names. Restores and pins
+ * write records, so its quota is not exact after them.
  */
 #ifndef TESTS_SIM_SIM_MODEL_H
 #define TESTS_SIM_SIM_MODEL_H
@@ -16,7 +16,13 @@ struct sim_version {
     int64_t version, lease;
     bool is_deleted;
     struct bytes value;             /* lives as long as the model */
+    kv_rev place;                   /* versions of a key with the same one share their stored value */
+    raft_index erased;              /* the entry that erased it; 0: none */
+    kv_rev erased_by;               /* a member with this revision has applied that entry */
 };
+
+/* The model does not know the places of changes in their revision. Lists have the right one, or this, which none has. */
+#define SIM_SUB_MISSING 1000000
 
 struct sim_key {
     struct bytes key;
@@ -36,6 +42,8 @@ struct sim_effect {
     } lease_event;                  /* that took effect */
     int64_t lease, lease_ttl_s;
     enum history_action action;     /* that made a revision; 0: none */
+    bool has_erased;                /* a version */
+    bool needs_erased;              /* a restore or pin was refused for that */
     bool raises_alarm;
     bool is_shortened;              /* a leader compacted the history for the quota */
     bool fits_live;                 /* refused by the quota, although it is within quota_room */
@@ -75,6 +83,8 @@ void sim_model_apply(struct sim_model *model, raft_index index, enum entry_type 
 
 kv_rev sim_model_revision(const struct sim_model *model);
 kv_rev sim_model_floor(const struct sim_model *model);
+/* The higher of that and the erased floor. */
+kv_rev sim_model_content_floor(const struct sim_model *model);
 
 /* What stood at key at a revision; NULL: nothing. */
 const struct sim_version *sim_model_at(const struct sim_model *model, struct bytes key,
@@ -97,8 +107,8 @@ bool sim_model_in_scope(const struct history_scope *scope, struct bytes key);
 /* All that ever were, oldest first; and the one that a revision reads, or NULL. */
 const struct sim_pin *sim_model_pins(const struct sim_model *model, size_t *ret_count);
 const struct sim_pin *sim_model_find_pin(const struct sim_model *model, kv_rev revision);
-/* Returns true if text was part of a value, and no revision from floor on has it, not even in a pin. */
-bool sim_model_is_erased(const struct sim_model *model, struct bytes text, kv_rev floor);
+/* Returns true if text was part of a value, and no revision from floor on has it after the entry at index, not even in a pin. */
+bool sim_model_is_erased(const struct sim_model *model, struct bytes text, kv_rev floor, raft_index index);
 
 /* Counts how often a value that begins with this text was written: "TAG:". */
 size_t sim_model_count_tag(const struct sim_model *model, uint64_t tag, kv_rev *ret_revision);

@@ -36,6 +36,7 @@ static void focus_on_reads(struct sim_params *params, struct rand *rand)
         SIM_half, SIM_bridge, SIM_one_way, SIM_isolate, SIM_flap, SIM_power_all, SIM_bit_flip, SIM_latent_error,
         SIM_silent_flip, SIM_emptied, SIM_ruin, SIM_corrupt, SIM_reset, SIM_old, SIM_large_bytes, SIM_past, SIM_scrubs,
         SIM_watchers, SIM_disaster, SIM_slow_links, SIM_slow_flushes, SIM_hung_disk, SIM_rot, SIM_old_logs,
+        SIM_erasures, SIM_held_walks,
     };
     int64_t *value = params->value;
     for (size_t i = 0; i < ARRAY_COUNT(absent); i++)
@@ -67,6 +68,7 @@ static void focus_on_space(struct sim_params *params)
     static const enum sim_param absent[] = {
         SIM_large_bytes, SIM_compactions, SIM_scrubs, SIM_leases, SIM_past, SIM_again, SIM_old, SIM_half,
         SIM_bridge, SIM_one_way, SIM_flap, SIM_corrupt, SIM_reset, SIM_ambushes, SIM_readers, SIM_rot, SIM_old_logs,
+        SIM_erasures, SIM_held_walks,
     };
     int64_t *value = params->value;
     for (size_t i = 0; i < ARRAY_COUNT(absent); i++)

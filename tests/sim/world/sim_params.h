@@ -104,7 +104,9 @@
     X(rot, 0, 200, "of values or a table, which checksums reveal")                                 \
     X(verify, 0, 40, "an operator runs it")                                                        \
     X(old_logs, 0, 800, "chance, of 1000, that all begin below LEVEL_SERVED, and upgrade at once") \
-    X(old_level, 0, 7, "that their programs know")
+    X(old_level, 0, 7, "that their programs know")                                                 \
+    X(erasures, 0, 150, "of 1000 operations: erasures, and secrets for them")                      \
+    X(held_walks, 0, 1000, "of 1000 starts, those with a mount that delays compactions")
 
 /* With a small quota one key has values of this size: some written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000

@@ -183,6 +183,8 @@ bool world_start_host(struct world *world, struct sim_host *host)
         joiners_started(world, host);
         checks_join_started(world, host);
     }
+    if (host->node)
+        walk_holder_start(world, host);
     if (host->node && !world->has_failed)
         checks_started(world, host);
     else if (!started)

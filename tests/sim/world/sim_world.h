@@ -14,6 +14,7 @@
 #define TESTS_SIM_SIM_WORLD_H
 
 #include "tests/sim/fault/ambush.h"
+#include "tests/sim/fault/held_walks.h"
 #include "tests/sim/fault/rot.h"
 #include "tests/sim/fault/slow.h"
 #include "tests/sim/fault/squeeze.h"
@@ -41,6 +42,7 @@
     X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
     X(squeezes) X(stalled_backups) X(disk_compactions) \
     X(notes) X(restores) X(pins) X(released_pins) X(resolved_times) X(scrubs) \
+    X(erasures) X(refused_erased) X(scrubbed_erasures) X(held_walks) X(erasures_at_walks) \
     X(rotten_values) X(rotten_tables) X(stalled_writers) X(repaired_values) X(repaired_stores) X(verifications) \
     X(suspends) X(ambushes) X(lease_reads) X(lease_stalls)
 
@@ -117,6 +119,7 @@ struct world {
     } operator;
     uint64_t moved;             /* hosts that have left their first address, a bit each */
     struct squeeze squeeze;
+    struct walk_holder holders[WORLD_HOSTS_MAX];
     uint64_t was_full;          /* hosts whose disk has been full, a bit each */
     struct fault_change *change;    /* of the membership, under way; NULL: none */
     uint64_t added, promoted, removed;  /* whom an answered ask told of, a bit each */
