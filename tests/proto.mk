@@ -5,6 +5,9 @@ tests_unit_proto_test_base_LDADD = libbase.a $(CMOCKA_LIBS)
 UNIT += tests/unit/proto/test_base64
 tests_unit_proto_test_base64_LDADD = libbase.a $(CMOCKA_LIBS)
 
+UNIT += tests/unit/proto/test_erasure
+tests_unit_proto_test_erasure_LDADD = libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS)
+
 UNIT += tests/unit/proto/test_crash
 tests_unit_proto_test_crash_LDADD = libbase.a $(CMOCKA_LIBS)
 

@@ -1,6 +1,8 @@
-/* Names of times, notes, and the messages of proto/history.h. Each decoder gets the whole input. */
+/* Names of times, notes, and the messages of proto/history.h and proto/erasure.h. Each decoder gets
+ * the whole input. */
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
+#include "proto/erasure.h"
 #include "proto/history.h"
 #include "proto/history_edit.h"
 #include "proto/revision_set.h"
@@ -34,6 +36,41 @@ static void check_revision_set(struct bytes from)
     for (kv_rev last = 0; revision_set_next(&set, &run); last = run.last)
         CHECK(last < run.first && run.first <= run.last && !kv_is_pin(run.last));
     CHECK(bounds.last == (set.failed ? 0 : run.last));
+}
+
+/* The entries that are cut from a list have its versions, in their order. */
+static void check_erasure_list(struct bytes from)
+{
+    struct erasure_cursor whole = {.list = cursor_of(from)}, cut = whole;
+    struct buf entry = {0};
+    while (erasure_cursor_take(&cut, &entry)) {
+        CHECK(erasure_list_fits_entry(buf_bytes(&entry)));
+        for (struct erasure_cursor part = {.list = cursor_of(buf_bytes(&entry))};
+             erasure_cursor_next(&part);) {
+            CHECK(erasure_cursor_next(&whole));
+            CHECK(bytes_equal(part.version.key, whole.version.key));
+            CHECK(part.version.main == whole.version.main && part.version.sub == whole.version.sub);
+            CHECK(part.version.main >= 0 && !kv_is_pin(part.version.main) && part.version.sub >= 0);
+        }
+    }
+    CHECK(!erasure_cursor_next(&whole));
+    CHECK(!whole.list.failed || !erasure_list_fits_entry(from));
+    buf_release(&entry);
+}
+
+static void check_erasure_plan(struct bytes from, struct arena *arena)
+{
+    struct erasure_plan plan, again;
+    struct buf encoded = {0};
+    if (!erasure_plan_decode(from, arena, &plan))
+        return;
+    erasure_plan_encode(&plan, &encoded);
+    CHECK(erasure_plan_decode(buf_bytes(&encoded), arena, &again));
+    CHECK(again.item_count == plan.item_count && again.revision == plan.revision);
+    CHECK(bytes_equal(again.versions, plan.versions));
+    for (size_t i = 0; i < plan.item_count; i++)
+        CHECK(plan.items[i].kind < ERASURE_KIND_COUNT && again.items[i].kind == plan.items[i].kind);
+    buf_release(&encoded);
 }
 
 /* What was decoded can be encoded, and decoded again. */
@@ -74,6 +111,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf encoded[5] = {0};
     check_when(bytes_of(data, size));
     check_revision_set(bytes_of(data, size));
+    check_erasure_list(bytes_of(data, size));
+    check_erasure_plan(bytes_of(data, size), &arena);
     check_messages(bytes_of(data, size), &arena, encoded);
     for (size_t i = 0; i < ARRAY_COUNT(encoded); i++)
         buf_release(&encoded[i]);
