@@ -68,12 +68,11 @@ static void mark_figure_set(struct store *store, const struct mark *mark, uint64
     put_le64(batch_put_place(store->batch, mark_key(mark), 8), figure);
 }
 
-/* The lowest revision that has such a mark; NOT_FOUND. ret_value is in store->scratch. */
-static enum err_code mark_first(struct store *store, const char *name, kv_rev *ret,
-                                struct bytes *ret_value, struct err *err)
+/* The lowest revision that has such a mark; NOT_FOUND. ret_value is in arena. */
+static enum err_code mark_first_in(const struct view *view, const char *name, struct arena *arena, kv_rev *ret,
+                                   struct bytes *ret_value, struct err *err)
 {
-    struct view view = view_of_batch(store->batch, store->backend);
-    struct view_iterator *iterator = view_iterator_new(&view);
+    struct view_iterator *iterator = view_iterator_new(view);
     struct bytes prefix = bytes_of_text(name);
     enum err_code code = ERR_NOT_FOUND;
     view_iterator_seek(iterator, prefix);
@@ -84,10 +83,17 @@ static enum err_code mark_first(struct store *store, const char *name, kv_rev *r
                view_iterator_key(iterator).size == prefix.size + 8) {
         code = ERR_OK;
         *ret = (kv_rev)get_be64(view_iterator_key(iterator).data + prefix.size);
-        *ret_value = arena_copy(&store->scratch, view_iterator_value(iterator));
+        *ret_value = arena_copy(arena, view_iterator_value(iterator));
     }
     view_iterator_free(iterator);
     return code;
+}
+
+static enum err_code mark_first(struct store *store, const char *name, kv_rev *ret,
+                                struct bytes *ret_value, struct err *err)
+{
+    struct view view = view_of_batch(store->batch, store->backend);
+    return mark_first_in(&view, name, &store->scratch, ret, ret_value, err);
 }
 
 static enum err_code marks_count(struct store *store, const char *name, uint64_t *ret,
@@ -167,10 +173,10 @@ static void walk_save(struct store *store, const struct walk *walk)
     put_le64(place + 8 + REVISION_SIZE, walk->bytes);
 }
 
-static enum err_code walk_load(struct store *store, struct walk *ret, struct err *err)
+static enum err_code walk_load(const struct view *view, struct arena *arena, struct walk *ret, struct err *err)
 {
     struct bytes value;
-    enum err_code code = mark_first(store, META_WALK, &ret->target, &value, err);
+    enum err_code code = mark_first_in(view, META_WALK, arena, &ret->target, &value, err);
     if (code)
         return code;
     if (value.size != WALK_SIZE)
@@ -179,6 +185,16 @@ static enum err_code walk_load(struct store *store, struct walk *ret, struct err
     ret->cursor = revision_decode(value.data + 8);
     ret->bytes = get_le64(value.data + 8 + REVISION_SIZE);
     return ERR_OK;
+}
+
+enum err_code compact_find_walked(const struct view *view, kv_rev floor, kv_rev *ret, struct err *err)
+{
+    struct arena arena = {0};
+    struct walk walk;
+    enum err_code code = walk_load(view, &arena, &walk, err);
+    *ret = code ? floor : walk.floor;
+    arena_release(&arena);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
 /* ---- the two entries ---- */
@@ -463,7 +479,8 @@ static enum err_code step(struct store *store, bool *ret_done, kv_rev *ret_revis
         return store_dead(store, err);
     if (*ret_done)
         return ERR_OK;
-    enum err_code code = walk_load(store, &walk, err);
+    struct view view = view_of_batch(store->batch, store->backend);
+    enum err_code code = walk_load(&view, &store->scratch, &walk, err);
     if (!code)
         code = walk_step(store, &walk, &more, err);
     quota_flush(store->quota, store->batch);    /* values that only pins keep have become live */

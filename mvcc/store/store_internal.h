@@ -252,6 +252,8 @@ enum err_code compact_credit(struct store *store, kv_rev revision, uint64_t byte
                              struct err *err) MUST_USE;
 /* Does all steps that are left, at the beginning of a batch. Errors: as store_compact_step. */
 enum err_code compact_finish_walks(struct store *store, struct err *err) MUST_USE;
+/* Finds the revision up to which all compactions are walked in view, whose floor is given. Any thread. IO, CORRUPT. */
+enum err_code compact_find_walked(const struct view *view, kv_rev floor, kv_rev *ret, struct err *err) MUST_USE;
 /* Counts bytes that a written batch has deleted, so that their disk space is freed in time. */
 void compact_note_deleted(struct store *store, uint64_t bytes);
 /* Counts walks and figures left by an earlier run. IO. */

@@ -553,6 +553,23 @@ static unsigned backup_level(struct rig *rig)
     return summary.level;
 }
 
+static void a_backup_needs_the_level_while_it_has_an_erased_version(void **state)
+{
+    struct rig *rig = *state;
+    put(rig, "/d/a", 10);
+    kv_rev floor = put(rig, "/d/a", 10);
+    assert_int_equal(backup_level(rig), LEVEL_RESTARTS);
+    erase(rig, "");
+    assert_int_equal(backup_level(rig), LEVEL_ERASURES);
+    assert_ok(announce(rig, floor));
+    assert_int_equal(count_erased(rig), 1);
+    assert_int_equal(backup_level(rig), LEVEL_ERASURES);
+    walk_and_credit(rig);
+    assert_int_equal(backup_level(rig), LEVEL_RESTARTS);
+    assert_ok(announce(rig, put(rig, "/d/a", 10)));
+    assert_int_equal(backup_level(rig), LEVEL_RESTARTS);
+}
+
 static void a_backup_without_history_has_no_erased_version(void **state)
 {
     struct rig *rig = *state;
@@ -608,6 +625,7 @@ int main(void)
         TEST(a_late_watch_is_overtaken),
         TEST(feeds_see_a_compaction),
         TEST(a_scrub_at_revision_1_has_the_erased_floor),
+        TEST(a_backup_needs_the_level_while_it_has_an_erased_version),
         TEST(a_backup_without_history_has_no_erased_version),
         TEST(a_recovered_store_keeps_its_erasures),
     };
