@@ -1,6 +1,8 @@
 /* Random changes inside, outside and across the borders of the mirrored prefixes. */
 #include <stdio.h>
 
+#include "mvcc/index/index.h"
+#include "proto/erasure.h"
 #include "proto/history_edit.h"
 #include "proto/meta.h"
 #include "proto/piece_edit.h"
@@ -348,4 +350,47 @@ void source_change(struct source *source, bool may_be_huge)
     else if (may_be_huge)
         move_huge(&change);
     arena_release(&change.arena);
+}
+
+/* Lists each version with the chance of one in odds, as far as an entry takes them. */
+static void list_versions(struct change *change, size_t odds, struct buf *list)
+{
+    struct view view = view_open(store_backend(change->source->newest.store));
+    struct view_iterator *rows = view_iterator_new(&view);
+    struct buf key = {0};
+    struct head head;
+    view_iterator_seek(rows, bytes_of(&(uint8_t){COLUMN_KEY}, 1));
+    for (size_t count = 0; count < ERASURE_VERSIONS_MAX && view_iterator_valid(rows) &&
+                           view_iterator_key(rows).data[0] == COLUMN_KEY;
+         view_iterator_next(rows)) {
+        if (below(change, odds))
+            continue;
+        buf_clear(&key);
+        CHECK(index_key_decode(view_iterator_key(rows), view_iterator_value(rows), &key, &head,
+                               NULL, NULL) == ERR_OK);
+        erasure_list_append(
+            list, BYTES_EMPTY,
+            &(struct erasure_version){buf_bytes(&key), head.mod.main, head.mod.sub});
+        count++;
+    }
+    buf_release(&key);
+    view_iterator_free(rows);
+    view_release(&view);
+}
+
+void source_erase(struct source *source)
+{
+    struct change change = {.source = source};
+    struct buf list = {0};
+    list_versions(&change, 1 + below(&change, 4), &list);
+    struct history_change erasure = {.action = HISTORY_ERASE,
+                                     .revision = below(&change, 2)
+                                                     ? store_revision(source->newest.store)
+                                                     : any_revision(&change),
+                                     .edits = buf_bytes(&list)};
+    source_append(source, (struct entry_request){.kind = ENTRY_HISTORY, .change = erasure});
+    if (below(&change, 2))
+        source_append(source, (struct entry_request){.kind = ENTRY_COMPACT,
+                                                     .compact = {.revision = 1, .scrub = true}});
+    buf_release(&list);
 }

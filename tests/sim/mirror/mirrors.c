@@ -22,6 +22,7 @@
     X(restores)                                                                                    \
     X(rollbacks)                                                                                   \
     X(adoptions)                                                                                   \
+    X(erasures)                                                                                    \
     X(guards)                                                                                      \
     X(days)
 
@@ -81,6 +82,9 @@ static void inject(struct run *run, enum fault fault)
         break;
     case FAULT_adoptions:
         source_adopt(source);
+        break;
+    case FAULT_erasures:
+        source_erase(source);
         break;
     case FAULT_guards:
         source->is_guarded = !source->is_guarded;

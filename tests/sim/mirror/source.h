@@ -82,5 +82,7 @@ void run_direct(struct kv *kv);
 
 /* changes.c: makes one random change, of one or more entries. */
 void source_change(struct source *source, bool may_be_huge);
+/* Erases some old versions and pieces, whichever they are, and sometimes requests a scrub. */
+void source_erase(struct source *source);
 
 #endif
