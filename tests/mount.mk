@@ -63,7 +63,7 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/released/13e14e7b.tar.xz tests/released/9fc1aeb6.tar.xz \
 	tests/released/74dea5a2.tar.xz tests/released/bc36dc3f.tar.xz tests/released/308b9fe1.tar.xz \
 	tests/released/64a29e46.tar.xz tests/released/7e4bf599.tar.xz \
-	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
+	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop tests/mount/crash-erasures.sh \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
 	tests/mount/upgrade-low-level tests/mount/upgrade-rollout \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
@@ -96,7 +96,7 @@ kill-soak: all $(check_PROGRAMS)
 fleet-kills: all $(MOUNT_HELPERS)
 	$(unhurried) $(SHELL) $(srcdir)/tests/mount/fleet-kills $(ROUNDS) \
 	  '$(abs_top_builddir)/fleet-kills.count'
-power-soak: all $(check_PROGRAMS) $(check_DATA)
+power-soak: all tests/mount/ledger tests/lossy/lossy-restore $(check_DATA)
 	$(soak) power $(ROUNDS) '$(abs_top_builddir)/power-soak.count'
 
 # make upgrade-check: members and clients of this program in one cluster with those of 0.8, the oldest release that it

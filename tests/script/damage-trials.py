@@ -6,6 +6,8 @@ usage: damage-trials.py PROGRAM FOLDER PORT PORT PORT FIRST LAST [RESULTS]
 Each trial begins with a copy of the same data, and its number is the seed of all its choices. Five
 of six trials damage one or two members of three, the others a sole member. RESULTS gets a line for
 each trial that has passed; those that it has already are left out.
+
+The data has erased versions, and half of the trials of three members erase more beside the damage.
 """
 import base64
 import collections
@@ -19,7 +21,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import Any, NamedTuple
 
 from harness import daemons
 from harness.waiting import Wait
@@ -30,6 +32,7 @@ Names = Sequence[str]
 WAIT_S = 60
 THREE = ("a", "b", "c")
 SOLE = "s"
+SECRET, KEPT = "/past/secret", "/past/kept"
 
 program, work = sys.argv[1], pathlib.Path(sys.argv[2])
 addresses = {name: f"127.0.0.1:{port}" for name, port in zip(THREE, sys.argv[3:6])}
@@ -103,13 +106,54 @@ def make_files() -> Files:
     return {**files, b"/tree/chunked": draw.randbytes(1100000)}
 
 
+class Version(NamedTuple):
+    key: str
+    revision: int
+    value: str
+
+
+# The old versions of each set of members, by the first one's name. All those of SECRET are erased.
+history: dict[str, list[Version]] = {}
+
+
+def save_versions(name: str, key: str, label: str) -> list[Version]:
+    """Saves a value for a table and one for a value file, and supersedes them."""
+    gateway, versions = Gateway(name), []
+    for count in (1, 500, 0):
+        value = f"<{key} {label}>" * count
+        response = gateway.call("kv/put", key=key.encode(), value=value.encode())
+        require(response, f"a put of {key} has failed")
+        versions.append(Version(key, int(response["header"]["revision"]), value))
+    gateway.close()
+    return versions[:-1]
+
+
+def save_and_erase(name: str, label: str) -> list[Version]:
+    versions = save_versions(name, SECRET, label) + save_versions(name, KEPT, label)
+    must(name, "erase", "--yes", SECRET)
+    return versions
+
+
+def count_lost_versions(name: str, versions: Sequence[Version]) -> int:
+    """Returns the number of versions that are not erased, and cannot be read."""
+    count = 0
+    for key, revision, value in versions:
+        status, output = run(name, "get", "--print-value-only", "--rev", str(revision), key)
+        require(status or key != SECRET, f"{name} returns an ERASED VERSION of revision {revision}")
+        require(status or output == value, f"{name} returns WRONG CONTENT at revision {revision}")
+        count += status != 0 and key != SECRET
+    return count
+
+
 def fill(names: Names, files: Files) -> None:
     """Each stop adds a table and a value file, and some files get an old version."""
     items = list(files.items())
-    for part in (items[::2], items[1::2]):
+    for is_first, part in ((True, items[::2]), (False, items[1::2])):
         require(not start(names, first_options), "a start without damage has failed")
         # This setting is refused until the cluster has reached the feature level that has it.
         until("the newest level", lambda: run(names[0], "put", ".concordfs/config/verify", "7d")[0] == 0)
+        if is_first:  # a later scrub would merge the tables
+            history[names[0]] = save_and_erase(names[0], "first")
         gateway = Gateway(names[0])
         for key, value in [(key, b"old" * 900) for key, _ in part[:5]] + part:
             if len(value) > 1000000:
@@ -195,12 +239,13 @@ def damage_and_start(draw: random.Random, names: Names, victims: Names) -> tuple
 # ---- trials ----
 
 
-def check_whole(names: Names, files: Files) -> None:
+def check_whole(names: Names, files: Files, versions: Sequence[Version]) -> None:
     """After a restart, no cache can hide damage."""
     stop(names)
     require(not start(names), "a start after the repair has failed")
     for name in names:
         require(count_unreadable(name, files) == 0, f"{name} cannot read all files after verify")
+        require(count_lost_versions(name, versions) == 0, f"{name} cannot read all old versions")
         must(name, "health")
         must(name, "snapshot", "save", str(work / "backup"))
     again = must(names[0], "verify", "--quiet").splitlines()
@@ -221,8 +266,14 @@ def try_three(draw: random.Random, files: Files) -> tuple[str, str]:
     if draw.randrange(2):  # else only verify looks for the damage
         for name in victims:
             require(count_unreadable(name, files) == 0, f"{name} does not serve all files")
-    must(draw.choice(THREE), "verify", "--quiet")
-    check_whole(THREE, files)
+    verifier, versions = draw.choice(THREE), history[THREE[0]]
+    for name in victims:
+        count_lost_versions(name, versions)
+    if draw.randrange(2):
+        versions = versions + save_and_erase(draw.choice(THREE), "later")
+        description += ", erased"
+    must(verifier, "verify", "--quiet")
+    check_whole(THREE, files, versions)
     return "three: whole" + (" after rejoin" if refused else ""), description
 
 
@@ -232,13 +283,14 @@ def try_sole(draw: random.Random, files: Files) -> tuple[str, str]:
         require(any(word in refused[SOLE].lower() for word in ("damaged", "corrupt")), refused[SOLE])
         return "sole: the start names the damage", description
     unreadable = count_unreadable(SOLE, files)
+    count_lost_versions(SOLE, history[SOLE])
     status, output = run(SOLE, "verify", "--quiet")
     if status == 0:
         require(unreadable == 0, f"{unreadable} files cannot be read, and verify says: {output}")
         if "old values" in output:
             must(SOLE, "compact", "now")
             until("the damaged history is gone", lambda: "damaged" not in must(SOLE, "status"))
-        check_whole([SOLE], files)
+        check_whole([SOLE], files, [] if "old values" in output else history[SOLE])
         return "sole: whole" + (" after compact" if "old values" in output else ""), description
     # The member must still know of the damage after a restart, or refuse to start.
     for _ in range(2):
