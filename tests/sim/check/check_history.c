@@ -102,6 +102,7 @@ static void replay(struct world *world, struct effects *ret)
             world->totals.faults[WORLD_pins] += effect.action == HISTORY_PIN;
             world->totals.faults[WORLD_released_pins] += effect.action == HISTORY_UNPIN;
             world->totals.faults[WORLD_erasures] += effect.has_erased && effect.session;
+            world->totals.faults[WORLD_leaders_erasures] += effect.has_erased && !effect.session;
             world->totals.faults[WORLD_refused_erased] += effect.needs_erased;
         }
         world->totals.faults[WORLD_alarms] += effect.raises_alarm;

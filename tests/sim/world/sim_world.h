@@ -42,7 +42,7 @@
     X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
     X(squeezes) X(stalled_backups) X(disk_compactions) \
     X(notes) X(restores) X(pins) X(released_pins) X(resolved_times) X(scrubs) \
-    X(erasures) X(refused_erased) X(scrubbed_erasures) X(held_walks) X(erasures_at_walks) \
+    X(erasures) X(leaders_erasures) X(refused_erased) X(scrubbed_erasures) X(held_walks) X(erasures_at_walks) \
     X(rotten_values) X(rotten_tables) X(stalled_writers) X(repaired_values) X(repaired_stores) X(verifications) \
     X(suspends) X(ambushes) X(lease_reads) X(lease_stalls)
 
