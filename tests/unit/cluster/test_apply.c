@@ -1,9 +1,10 @@
 /* cluster/write/apply, after the store was replaced by one from another member that is ahead of the
- * queue of committed entries. */
+ * queue of committed entries, and when an erasure waits for the observer. */
 #include "tests/test.h"
 
 #include "cluster/write/apply.h"
 #include "mvcc/home/home.h"
+#include "proto/kv_pb.h"
 #include "tests/script/raft_storage.h"
 #include "tests/sim/door/sim_worker.h"
 #include "tests/sim/door/home_memory.h"
@@ -158,11 +159,70 @@ static void the_rest_of_the_queue_is_applied(void **state)
     assert_int_equal(raft_applied(fixture->raft), 5);
 }
 
+/* ---- erasures ---- */
+
+struct mount {
+    struct kv_observer observer;
+    bool consents;
+    unsigned erasures;
+};
+
+static bool may_compact(struct kv_observer *observer, kv_rev revision)
+{
+    (void)revision;
+    return container_of(observer, struct mount, observer)->consents;
+}
+
+static void on_erased(struct kv_observer *observer)
+{
+    container_of(observer, struct mount, observer)->erasures++;
+}
+
+static void commit_erasure(struct fixture *fixture)
+{
+    struct entry entry = {.payload = entry_request_encode(&(struct entry_request){
+                              .kind = ENTRY_HISTORY, .change = {.action = HISTORY_ERASE, .revision = 1}})};
+    assert_ok(raft_propose(fixture->raft, &entry, 1));
+    blob_unref(entry.payload);
+    settle_core(fixture);
+}
+
+static raft_index apply_what_may_be(struct fixture *fixture)
+{
+    while (applier_turn(&fixture->applier, 0) || sim_worker_run_all(&fixture->worker) > 0)
+        settle_core(fixture);
+    return store_applied(fixture->stores[0]);
+}
+
+/* Entries 3 and 5 are erasures. Each one has a time limit of its own. */
+static void an_erasure_waits_for_the_observer_but_not_forever(void **state)
+{
+    struct fixture *fixture = *state;
+    struct mount mount = {.observer = {.may_compact = may_compact, .erased = on_erased}};
+    fixture->applier.observer = &mount.observer;
+    for (int i = 0; i < 2; i++) {
+        commit_one(fixture);
+        commit_erasure(fixture);
+    }
+    assert_int_equal(apply_what_may_be(fixture), 2);
+    fixture->clock.now_ns += APPLY_CONSENT_NS_MAX - 1;
+    assert_int_equal(apply_what_may_be(fixture), 2);
+    assert_int_equal(mount.erasures, 0);
+    fixture->clock.now_ns++;
+    assert_int_equal(apply_what_may_be(fixture), 4);
+    assert_int_equal(mount.erasures, 1);
+    mount.consents = true;
+    assert_int_equal(apply_what_may_be(fixture), 5);
+    assert_int_equal(mount.erasures, 2);
+    assert_false(fixture->applier.awaits_consent);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_rest_of_the_queue_is_applied, setup, teardown),
         cmocka_unit_test_setup_teardown(what_a_fetched_store_holds_is_passed_over, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_erasure_waits_for_the_observer_but_not_forever, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
