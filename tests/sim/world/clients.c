@@ -266,6 +266,8 @@ static enum operation_kind draw_kind(struct world *world, struct client *client)
         return OP_SCRUB;
     if (client->has_erased && rand_below(&client->rand, 8) == 0)
         return OP_SCRUB;
+    if (client->has_erased && !PARAM(world->params, large_bytes) && rand_below(&client->rand, 2))
+        return OP_RESTORE;
     if (has_past && (int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, erasures))
         return rand_below(&client->rand, 2) ? OP_ERASE : OP_SECRET;
     if (has_past && (int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, past))

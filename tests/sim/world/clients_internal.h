@@ -57,7 +57,7 @@ struct client {
     struct bytes seen_key;              /* of its last read or write, and how it was */
     kv_rev seen_revision;
     bool asked_write, has_written;      /* since the healing: its last request was a put; one was acknowledged */
-    bool has_erased;                    /* its last request was an erasure, which a scrub may follow */
+    bool has_erased;                    /* its last request was an erasure, which a scrub or restore may follow */
     int64_t lease;                      /* its own; 0: none */
 };
 
