@@ -1,5 +1,8 @@
 /* A backend in the place of a store's own: another one, after a snapshot was installed, or the same one again,
  * after the disk was full. */
+#include "mvcc/store/replace.h"
+
+#include "mvcc/backend/findings.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -132,23 +135,32 @@ static enum err_code replay_into(struct store *store, const struct store_options
     return code;
 }
 
-enum err_code store_reattach(struct store *store, const struct store_options *options,
-                             const struct store_replay *replay, struct err *err)
+enum err_code store_reattach_or_explain(struct store *store, const struct store_options *options,
+                                        const struct store_replay *replay, bool *ret_is_damage, struct err *err)
 {
     CHECK(!store->backend);
     raft_index durable = 0;
     struct store *again = store_new(options->backend);
     enum err_code code = replay_into(again, options, replay, store, &durable, err);
+    *ret_is_damage = findings_explain(options->backend->findings, code);
     if (!code)
         again->backend = NULL;          /* store has it from here on */
     store_close(again);
-    if (!code)
-        code = store_attach(store, options, err);
-    if (!code)
-        store->durable = durable;
-    else if (store->backend)
+    if (code)
+        return code;
+    code = store_attach(store, options, err);
+    *ret_is_damage = findings_explain(options->backend->findings, code);
+    if (code)
         store_detach(store);
+    else
+        store->durable = durable;
     return code;
+}
+
+enum err_code store_reattach(struct store *store, const struct store_options *options,
+                             const struct store_replay *replay, struct err *err)
+{
+    return store_reattach_or_explain(store, options, replay, &(bool){0}, err);
 }
 
 enum err_code store_catch_up(struct store *store, const struct store_options *options, const struct store_replay *replay,

@@ -5,6 +5,7 @@
 #include "cluster/member/storage/reapply.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/member/storage/transfer.h"
+#include "mvcc/store/replace.h"
 
 /* Room for what opening and replay write: a write buffer that becomes a table, and the log of the
  * next one. */
@@ -29,8 +30,10 @@ static void run(struct worker_job *job)
     if (store_backend(common->store))
         store_detach(common->store);
     reopen->code = home_open(common->home, false, &options.backend, &reopen->err);
+    reopen->has_met_damage = reopen->code == ERR_CORRUPT;
     if (reopen->code == ERR_OK)
-        reopen->code = store_reattach(common->store, &options, &reopen->replay, &reopen->err);
+        reopen->code = store_reattach_or_explain(common->store, &options, &reopen->replay,
+                                                 &reopen->has_met_damage, &reopen->err);
 }
 
 /* Handles the result of a reopening. Success resumes a stalled applier, and a full disk is tried
@@ -63,7 +66,7 @@ static void done(struct worker_job *job)
     } else if (applier_stall_if_damaged(reopen->applier, reopen->code)) {
         reopen->state = REOPEN_FINE; /* the checkpoint has met it */
     } else if (reopen->code == ERR_CORRUPT && reopen->is_detached && !common->is_alone &&
-               common->repair.is_needed) {
+               (common->repair.is_needed || reopen->has_met_damage)) {
         reopen->state = REOPEN_LOST;
         reopen->applier->is_damaged = true; /* it waits for another store now, not for space */
         reopen->applier->no_space = false;

@@ -49,6 +49,7 @@ struct reopen {
     int64_t due_ns;                     /* in WAITING */
     bool is_detached;                   /* nothing can be read */
     bool is_requested;                  /* by reopen_request; the job reads it */
+    bool has_met_damage;                /* the job, after it had closed the store */
     uint64_t times;                     /* it was opened again */
     struct worker_job job;
     struct store_replay replay;         /* the job's */

@@ -116,6 +116,25 @@ static void a_damaged_member_finds_peers_that_have_joined(void **state)
     expect_repair_elsewhere(host);
 }
 
+/* ---- damage that only the reopening for a scrub meets ---- */
+
+static void a_store_that_does_not_open_for_a_scrub_is_replaced(void **state)
+{
+    (void)state;
+    struct sim_host *host = follower(1);
+    run_for(NS_PER_S);
+    checkpoint(host);
+    uint64_t starts = host->counters.starts;
+    backend_memory_damage(home_memory_current(host->memory), BYTES_LITERAL("mconfiguration"), false);
+    call(await_leader(), (struct kv_request){.kind = KV_COMPACT,
+                                             .privileged = true,
+                                             .compact = {.revision = 1, .scrub = true}});
+    AWAIT(!host->node || host->node->scrubber.completed, CATCH_UP_NS);
+    assert_non_null(host->node);
+    assert_int_equal(host->counters.starts, starts);
+    assert_int_equal(host->node->damage.repaired_stores, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -126,6 +145,7 @@ int main(void)
         CLUSTER_TEST(a_damaged_member_moves_after_a_snapshot),
         CLUSTER_TEST(a_damaged_member_follows_peers_that_have_moved),
         CLUSTER_TEST(a_damaged_member_finds_peers_that_have_joined),
+        CLUSTER_TEST(a_store_that_does_not_open_for_a_scrub_is_replaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
