@@ -9,7 +9,6 @@
 # shellcheck disable=SC2154
 erasure_notes=$work/erasures
 erased_count=0
-ERASURE_ROUNDS=10 # the second of so many rounds waits until an erasure is acknowledged
 
 version_text() { yes "<$1-$2>" | head -c "$3"; } # FILE NAME SIZE
 
@@ -38,13 +37,23 @@ keep_erasing() {
 
 has_acknowledged_erasure() { grep -qx erased "$erasure_notes" || has_ended "$eraser"; }
 
-# The first versions are saved beforehand, so that the power fails during their erasure.
+has_applied_erasure() {
+    ! cat "$mnt/.snapshot/$first_saved/erasing/secret" >/dev/null || has_ended "$eraser"
+}
+
+# The power fails soon after this returns: before the first erasure is applied, during its scrub, or
+# after it was acknowledged.
 start_eraser() {
     mkdir -p "$mnt/erasing"
-    { save_versions "$round.a" && save_versions "$round.b"; } || die "round $round: cannot save"
+    save_versions "$round.a" || die "round $round: cannot save"
+    first_saved=$saved
+    save_versions "$round.b" || die "round $round: cannot save"
     keep_erasing &
     eraser=$!
-    [ $((round % ERASURE_ROUNDS)) != 2 ] || until_true "an erasure ends" has_acknowledged_erasure
+    case $((round % 10)) in
+    2) until_true "an erasure ends" has_acknowledged_erasure ;;
+    1 | 4 | 6 | 8) until_true "an erasure is applied" has_applied_erasure ;;
+    esac
 }
 
 # Prints whether the snapshot has the right content or none. Anything else is a wrong read.
