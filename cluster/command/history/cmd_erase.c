@@ -7,6 +7,7 @@
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/path_slips.h"
 #include "cluster/command/scrub.h"
+#include "cluster/command/scrub_hosts.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/base/readable.h"
@@ -41,6 +42,8 @@ struct erase_command {
     struct history_scope *scopes; /* sorted; none contains another */
     size_t scope_count;
     struct buf paths; /* the same, as edits */
+    kv_rev needed;    /* by hosts, as of scrub_hosts_find_needed */
+    struct err need;
     struct arena arena;
 };
 
@@ -242,12 +245,21 @@ static enum err_code confirm(struct erase_command *command, const struct plan *p
 
 /* ---- erasing ---- */
 
+static enum err_code check_hosts(const struct erase_command *command,
+                                 const struct erasure_plan *plan, struct err *err)
+{
+    if (!command->needed || plan->revision <= command->needed)
+        return ERR_OK;
+    *err = command->need;
+    return ERR_BUSY;
+}
+
 static enum err_code send_versions(struct erase_command *command, const struct erasure_plan *plan,
                                    struct err *err)
 {
     struct erasure_cursor cursor = {.list = cursor_of(plan->versions)};
     struct buf versions = {0};
-    enum err_code code = ERR_OK;
+    enum err_code code = check_hosts(command, plan, err);
     while (!code && erasure_cursor_take(&cursor, &versions)) {
         struct socket_request request = {.kind = SOCKET_HISTORY_CHANGE,
                                          .change = {.action = HISTORY_ERASE,
@@ -296,12 +308,16 @@ static int erase(struct erase_command *command)
     return status;
 }
 
-/* The member would refuse too, but only after scrub_prepare has saved. */
-static enum err_code check_level(struct erase_command *command, struct err *err)
+/* Refuses before scrub_prepare has saved anything. */
+static enum err_code check(struct erase_command *command, const struct plan *plan, struct err *err)
 {
-    enum err_code code =
-        client_require_level(&command->invocation.client, LEVEL_ERASURES, "an erasure", err);
-    return code == ERR_NOT_CAPABLE ? err_set(err, code, LEVEL_ERASURES_NEEDED) : code;
+    struct client *client = &command->invocation.client;
+    enum err_code code = client_require_level(client, LEVEL_ERASURES, "an erasure", err);
+    if (code == ERR_NOT_CAPABLE)
+        return err_set(err, code, LEVEL_ERASURES_NEEDED);
+    if (!code)
+        code = scrub_hosts_find_needed(client, &command->needed, &command->need, err);
+    return code ? code : check_hosts(command, &plan->erasure, err);
 }
 
 static int run(struct erase_command *command)
@@ -315,7 +331,7 @@ static int run(struct erase_command *command)
         return status;
     enum err_code code = read_plan(command, &plan, &err);
     if (!code && !command->is_dry_run)
-        code = check_level(command, &err);
+        code = check(command, &plan, &err);
     if (!code && !command->is_dry_run)
         code = confirm(command, &plan, &err);
     if (code)
