@@ -1,7 +1,5 @@
 /* A backend in the place of a store's own: another one, after a snapshot was installed, or the same one again,
  * after the disk was full. */
-#include "mvcc/store/replace.h"
-
 #include "mvcc/backend/findings.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
@@ -135,8 +133,8 @@ static enum err_code replay_into(struct store *store, const struct store_options
     return code;
 }
 
-enum err_code store_reattach_or_explain(struct store *store, const struct store_options *options,
-                                        const struct store_replay *replay, bool *ret_is_damage, struct err *err)
+enum err_code store_reattach(struct store *store, const struct store_options *options,
+                             const struct store_replay *replay, bool *ret_is_damage, struct err *err)
 {
     CHECK(!store->backend);
     raft_index durable = 0;
@@ -155,12 +153,6 @@ enum err_code store_reattach_or_explain(struct store *store, const struct store_
     else
         store->durable = durable;
     return code;
-}
-
-enum err_code store_reattach(struct store *store, const struct store_options *options,
-                             const struct store_replay *replay, struct err *err)
-{
-    return store_reattach_or_explain(store, options, replay, &(bool){0}, err);
 }
 
 enum err_code store_catch_up(struct store *store, const struct store_options *options, const struct store_replay *replay,

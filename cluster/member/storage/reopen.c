@@ -5,7 +5,6 @@
 #include "cluster/member/storage/reapply.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/member/storage/transfer.h"
-#include "mvcc/store/replace.h"
 
 /* Room for what opening and replay write: a write buffer that becomes a table, and the log of the
  * next one. */
@@ -32,8 +31,8 @@ static void run(struct worker_job *job)
     reopen->code = home_open(common->home, false, &options.backend, &reopen->err);
     reopen->has_met_damage = reopen->code == ERR_CORRUPT;
     if (reopen->code == ERR_OK)
-        reopen->code = store_reattach_or_explain(common->store, &options, &reopen->replay,
-                                                 &reopen->has_met_damage, &reopen->err);
+        reopen->code = store_reattach(common->store, &options, &reopen->replay,
+                                      &reopen->has_met_damage, &reopen->err);
 }
 
 /* Handles the result of a reopening. Success resumes a stalled applier, and a full disk is tried

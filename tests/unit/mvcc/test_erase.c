@@ -310,7 +310,7 @@ static void a_full_disk_during_the_walk_only_delays_the_erasure(void **state)
         store_detach(store);
         backend_memory_fill(rig->member.memory, false);
         options.backend = backend_memory_open(rig->member.memory);
-        assert_ok(store_reattach(store, &options, &(struct store_replay){0}, NULL));
+        assert_ok(store_reattach(store, &options, &(struct store_replay){0}, &(bool){0}, NULL));
         assert_int_equal(store_erased_floor(store), 0);
         assert_int_equal(store_compact_walks(store), has_walk);
         walk_and_credit(rig);

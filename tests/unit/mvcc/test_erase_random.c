@@ -350,7 +350,7 @@ static void reattach(struct run *run)
     store_detach(store);
     lose_batches(run);
     options.backend = backend_memory_open(run->follower.memory);
-    if (store_reattach(store, &options, &replay, &err))
+    if (store_reattach(store, &options, &replay, &(bool){0}, &err))
         fail_msg("%s", err.text);
     run->reach->replays++;
 }

@@ -480,7 +480,7 @@ static void a_replay_must_reach_the_published_state(void **state)
     for (size_t count = 0; count < 2; count++) {
         struct store_options options = open_backend(old);
         struct store_replay replay = {&empty, &BYTES_EMPTY, count};
-        assert_err(store_reattach(rig->store, &options, &replay, &rig->err), CORRUPT);
+        assert_err(store_reattach(rig->store, &options, &replay, &(bool){0}, &rig->err), CORRUPT);
         assert_says(&rig->err, count ? "a different state" : "cannot replay the log");
         assert_null(store_backend(rig->store));
     }
@@ -495,7 +495,8 @@ static void a_failed_reattachment_can_be_repeated(void **state)
     for (uint64_t call = 1; !store_backend(rig->store); call++) {
         struct store_options options = open_backend(rig);
         rig->fault.fail_at = call;
-        enum err_code code = store_reattach(rig->store, &options, &(struct store_replay){0}, NULL);
+        enum err_code code =
+            store_reattach(rig->store, &options, &(struct store_replay){0}, &(bool){0}, NULL);
         assert_int_equal(code, rig->fault.failed ? ERR_IO : ERR_OK);
     }
     rig->fault.fail_at = 0;
