@@ -23,13 +23,20 @@ long folder_lock_holder(int fd)
     return pread(fd, text, sizeof text - 1, 0) > 0 ? strtol(text, NULL, 10) : 0;
 }
 
-/* Returns true if process has noted the end of its mount, if it was killed, or if its first thread
- * has exited. */
-static bool is_ending(const char *folder, long process)
+/* The note may be of an earlier process with the same id, as in a container. */
+static bool has_ended_mount(const char *folder, long process)
 {
     struct noted_mount note;
+    struct proc_stat stat;
+    return noted_mount_read(folder, &note) && note.process == process && !note.device &&
+           (proc_read_stat((pid_t)process, &stat) != PROC_YES || stat.start_ticks == note.start);
+}
+
+/* Returns true if process has ended its mount, if it was killed, or if its first thread has exited. */
+static bool is_ending(const char *folder, long process)
+{
     struct proc_status status;
-    if (noted_mount_read(folder, &note) && note.process == process && !note.device)
+    if (has_ended_mount(folder, process))
         return true;
     return proc_read_status((pid_t)process, &status) == PROC_YES &&
            (status.is_zombie || status.shared_pending & proc_signal_bit(SIGKILL));
