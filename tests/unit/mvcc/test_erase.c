@@ -211,6 +211,33 @@ static void records_notes_and_settings_stay(void **state)
     assert_int_equal(store_erased_floor(rig->member.store), 0);
 }
 
+static struct bytes message_at(struct rig *rig, kv_rev revision)
+{
+    struct note note;
+    assert_true(note_decode(value_at(rig, KV_NOTE_KEY, revision), &rig->arena, &note));
+    return note.message;
+}
+
+static void an_old_note_loses_only_the_output_of_a_command(void **state)
+{
+    struct rig *rig = *state;
+    struct buf text = {0};
+    buf_append_format(&text, "web1: exit status 1: %0*d", 1003, 0); /* the note gets a value row */
+    struct history_change noted = {.action = HISTORY_RESTORE, .message = keep_buf(rig, &text)};
+    noted.revision = put(rig, "/d/a", 1);
+    put(rig, "/d/a", 2);
+    assert_ok(change(rig, noted));
+    kv_rev old = newest(rig);
+    put(rig, "/d/a", 3);
+    assert_ok(change(rig, noted));
+    assert_int_not_equal(erase(rig, KV_NOTE_KEY), 0);
+    assert_int_equal(erase(rig, KV_NOTE_KEY), 0);
+    member_reopen(&rig->member);
+    assert_bytes_equal(message_at(rig, old), B("web1: exit status 1"));
+    assert_bytes_equal(message_at(rig, newest(rig)), noted.message);
+    assert_int_equal(count_erased(rig), 0);
+}
+
 static void only_what_the_revision_has_superseded_is_erased(void **state)
 {
     struct rig *rig = *state;
@@ -610,6 +637,7 @@ int main(void)
         TEST(a_list_of_all_rows_spares_what_is_in_use),
         TEST(a_value_that_only_a_pin_keeps_is_live_until_its_release),
         TEST(records_notes_and_settings_stay),
+        TEST(an_old_note_loses_only_the_output_of_a_command),
         TEST(only_what_the_revision_has_superseded_is_erased),
         TEST(wrong_requests_erase_nothing),
         TEST(an_erasure_needs_its_level),
