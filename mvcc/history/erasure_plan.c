@@ -7,10 +7,10 @@
 
 #include "mvcc/history/erasure_list.h"
 #include "mvcc/history/erasure_output.h"
+#include "mvcc/history/lost_links.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/history/plan.h"
 #include "mvcc/history/successor.h"
-#include "mvcc/index/changes.h"
 #include "mvcc/index/link_rows.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/system.h"
@@ -18,6 +18,7 @@
 
 struct search {
     struct erasure_list list;
+    struct lost_links lost_links;
     struct history_source source; /* its arena is cleared for each life */
     struct arena *arena;          /* lasts for the search */
     struct plan_paths paths;      /* none: all keys */
@@ -155,11 +156,12 @@ static enum err_code take_tree(struct search *search, struct bytes name, kv_rev 
 
 /* ---- backup, swap and temporary files ---- */
 
-/* The swap file of a hidden file gets no second dot. */
+/* The swap or temporary file of a hidden file gets no second dot. ".env.production" is neither. */
 static bool is_named_after(struct bytes name, struct bytes file)
 {
     struct bytes original = temp_name_original(name);
-    bool is_hidden = temp_name_is_swap(name) && file.size && file.data[0] == '.';
+    bool is_hidden = file.size && file.data[0] == '.' && bytes_starts_with(name, file) &&
+                     (temp_name_is_swap(name) || name.size == file.size + strlen(".XXXXXX"));
     return original.size && (bytes_equal(original, file) ||
                              (is_hidden && bytes_equal(original, bytes_skip(file, 1))));
 }
@@ -168,10 +170,11 @@ static bool is_named_after(struct bytes name, struct bytes file)
  * "app". */
 static enum err_code take_copy(struct search *search, struct loaded_key *key, kv_rev until)
 {
+    struct bytes name = kv_lookup_of(key->key).name;
     if (!lives_have_current(key))
         return take_deleted(search, key, until);
-    if (bytes_starts_with(kv_lookup_of(key->key).name, BYTES_LITERAL(".")) &&
-        !temp_name_is_swap(key->key) && !temp_name_is_backup(key->key))
+    if (!bytes_starts_with(name, temp_name_original(name)) && !temp_name_is_swap(name) &&
+        !temp_name_is_backup(name))
         return ERR_OK;
     if (key->lives[key->count - 1].first <= until && !is_in_paths(search, key->key))
         erasure_list_remark(&search->list, ERASURE_COPY, key->key, BYTES_EMPTY);
@@ -238,57 +241,13 @@ static enum err_code take_predecessor(struct search *search, const struct key_li
     return code ? code : take_copies(search, previous, until);
 }
 
-/* Takes the names of file_id that revision has removed. */
-static enum err_code take_unlinked(struct search *search, kv_rev revision, uint64_t file_id)
-{
-    const struct history_source *source = &search->source;
-    struct change_cursor changes;
-    struct change_row row;
-    enum err_code code;
-    change_cursor_init(&changes, source->view, (struct revision){revision, 0});
-    while (!(code = change_cursor_next(&changes, source->arena, &row, source->err)) &&
-           row.revision.main == revision) {
-        struct tree_side side;
-        struct loaded_key *key;
-        if (system_is_inside(row.key))
-            continue;
-        if ((code = tree_side_at(source, row.key, revision - 1, false, &side)) ||
-            (code = lives_load(&search->list.lives, row.key, &key)))
-            break;
-        struct key_life *life = lives_find_at(key, revision - 1);
-        if (life && !life_is_current(life) && life->last < revision &&
-            side.state.meta.file_id == file_id)
-            take(search, life);
-    }
-    change_cursor_release(&changes);
-    return code == ERR_NOT_FOUND ? ERR_OK : code;
-}
-
-/* Takes the hard links that the file has lost during life. Each loss has changed its record. */
 static enum err_code take_lost_links(struct search *search, const struct key_life *life)
 {
-    const struct history_source *source = &search->source;
-    struct bytes name = life->key->key;
-    struct loaded_key *record;
-    uint64_t links = UINT64_MAX; /* after the version at hand */
-    kv_rev changed = 0;
-    enum err_code code =
-        lives_load(&search->list.lives, part_key(PART_RECORD, name, source->arena), &record);
-    const struct key_life *records = code ? NULL : lives_find_at(record, life->last);
-    for (size_t i = 0; records && i < records->count && !code; i++) {
-        kv_rev revision = records->versions[i].mod.main;
-        struct tree_side side;
-        if (revision > life->last)
-            continue;
-        code = tree_side_at(source, name, revision > source->floor ? revision : source->floor,
-                            false, &side);
-        if (!code && side.state.meta.links > links && links)
-            code = take_unlinked(search, changed, side.state.meta.file_id);
-        if (revision <= life->first || revision <= source->floor)
-            break;
-        links = side.state.meta.links;
-        changed = revision;
-    }
+    struct buf lost = {0};
+    enum err_code code = lost_links_find(&search->lost_links, &search->source, life, &lost);
+    for (size_t at = 0; at < lost.size; at += sizeof(struct key_life *))
+        take(search, *(struct key_life **)(void *)(lost.data + at));
+    buf_release(&lost);
     return code;
 }
 
@@ -501,6 +460,7 @@ enum err_code erasure_plan_run(const struct history_source *source,
     struct search search = {.list.lives.source = source, .source = *source};
     search.source.arena = &scratch;
     search.arena = &search.list.lives.arena;
+    search.lost_links.lives = &search.list.lives;
     enum err_code code = load_paths(source, query, &search.paths);
     if (!code)
         code = take_paths(&search);
@@ -518,6 +478,7 @@ enum err_code erasure_plan_run(const struct history_source *source,
         code = finish(&search, ret);
     buf_release(&search.queue);
     buf_release(&search.revisions);
+    lost_links_release(&search.lost_links);
     erasure_list_release(&search.list);
     arena_release(&scratch);
     return code;

@@ -5,7 +5,7 @@
  *     it was renamed or linked to a life that is taken          sedXyZ -> conf;  draft -> conf
  *     it had such a name earlier, and has not moved elsewhere   draft, before its last save
  *     a taken life was moved aside to it, and it is deleted     conf -> conf~
- *     it is a hard link of a taken life, and was deleted first  conf -> link
+ *     it is a hard link of a taken life, and did not outlive it conf -> link
  *     it is deleted, and named after one of these               .conf.swp, conf.bak
  *
  * These are the versions that the permissions of conf hide (successor.h). The search runs backwards
