@@ -105,10 +105,10 @@ enum err_code successor_find_other_name(const struct history_source *source, str
         return code;
     search.file_id = own.state.meta.file_id;
     /* A note saves reading a large revision, but does not have the names that a deletion leaves. */
-    if (!tree_side_has_links(&own) && change.note.size &&
-        note_decode(change.note, source->arena, &note))
+    bool has_note = change.note.size && note_decode(change.note, source->arena, &note);
+    if (has_note)
         code = try_renames(&search, &note);
-    else
+    if (!code && !search.found.size && (!has_note || tree_side_has_links(&own)))
         code = try_changes(&search, change.revision);
     *ret = search.found;
     return code;
