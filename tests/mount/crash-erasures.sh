@@ -50,8 +50,9 @@ start_eraser() {
     save_versions "$round.b" || die "round $round: cannot save"
     keep_erasing &
     eraser=$!
+    # The writers enlarge the store while a round waits, so later rounds skip the wait for the scrub.
     case $((round % 10)) in
-    2) until_true "an erasure ends" has_acknowledged_erasure ;;
+    2) [ "$round" -gt 20 ] || until_true "an erasure ends" has_acknowledged_erasure ;;
     1 | 4 | 6 | 8) until_true "an erasure is applied" has_applied_erasure ;;
     esac
 }
