@@ -106,6 +106,7 @@ JSON_PLACES: dict[str, list[str]] = {
     "history_json_jansson.c history_json_add_author": ["log ", "undo command.", "undo obstacles[].", *FILES],
     "history_json_jansson.c history_json_change": CHANGES,
     "history_json_jansson.c history_json_entry": ["log "],
+    "history_json_jansson.c history_json_erasure": ["log erasure."],
     "history_json_jansson.c history_json_pin": ["pin "],
     "history_json_jansson.c history_json_undo": ["undo "],
     "history_json_jansson.c obstacle_of": ["undo obstacles[]."],

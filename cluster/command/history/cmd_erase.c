@@ -322,7 +322,7 @@ static enum err_code check(struct erase_command *command, const struct plan *pla
 
 static int run(struct erase_command *command)
 {
-    struct plan plan;
+    struct plan plan = {0};
     struct err err = {0};
     if (!command->invocation.word_count)
         return cmd_usage("erase", "PATH is missing");

@@ -180,8 +180,9 @@ static void on_erased(struct kv_observer *observer)
 
 static void commit_erasure(struct fixture *fixture)
 {
-    struct entry entry = {.payload = entry_request_encode(&(struct entry_request){
-                              .kind = ENTRY_HISTORY, .change = {.action = HISTORY_ERASE, .revision = 1}})};
+    struct entry entry = {
+        .payload = entry_request_encode(&(struct entry_request){
+            .kind = ENTRY_HISTORY, .change = {.action = HISTORY_ERASE, .revision = 1}})};
     assert_ok(raft_propose(fixture->raft, &entry, 1));
     blob_unref(entry.payload);
     settle_core(fixture);
@@ -222,7 +223,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_rest_of_the_queue_is_applied, setup, teardown),
         cmocka_unit_test_setup_teardown(what_a_fetched_store_holds_is_passed_over, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_erasure_waits_for_the_observer_but_not_forever, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_erasure_waits_for_the_observer_but_not_forever, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -125,7 +125,8 @@ static void a_store_that_does_not_open_for_a_scrub_is_replaced(void **state)
     run_for(NS_PER_S);
     checkpoint(host);
     uint64_t starts = host->counters.starts;
-    backend_memory_damage(home_memory_current(host->memory), BYTES_LITERAL("mconfiguration"), false);
+    backend_memory_damage(home_memory_current(host->memory), BYTES_LITERAL("mconfiguration"),
+                          false);
     call(await_leader(), (struct kv_request){.kind = KV_COMPACT,
                                              .privileged = true,
                                              .compact = {.revision = 1, .scrub = true}});
