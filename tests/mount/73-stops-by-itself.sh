@@ -46,7 +46,7 @@ silent "the list of conflicts" "$program" conflicts --data "$(data_of c)"
 "$program" member invite --data "$(data_of a)" | "$program" rejoin --data "$(data_of c)" >/dev/null || keep_and_die "c does not rejoin"
 comes_up c
 # In a container, an earlier process may have had the same id.
-note=$(<"$(data_of c)/mount")
+note=$(cat "$(data_of c)/mount")
 printf %s "${note%% *} 1 0 $(at c)" >"$(data_of c)/mount"
 fails_with "stop it, or name another folder" "$program" serve --data "$(data_of c)"
 printf %s "$note" >"$(data_of c)/mount"

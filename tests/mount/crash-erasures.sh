@@ -6,7 +6,7 @@
 #   saved REVISION NAME SIZE      the snapshot of REVISION has this version of both files
 #   erased                        all versions of "secret" before the last saved one are erased
 #
-# shellcheck disable=SC2154
+# shellcheck disable=SC2034,SC2154
 erasure_notes=$work/erasures
 erased_count=0
 
