@@ -50,7 +50,7 @@ def erasures(w: World, n: int) -> None:
     one_file_rows(w, "beside them")
     w.row("erase -n of the folder", LINEAR, "$P erase -n m/t", 3)
     w.row("erase -n of the mount", LINEAR, "$P erase -n m", 3)
-    w.sh("r=$(cat m/.fs/revision); cp -al m/t m/links; $P restore $r m/links")
+    w.sh("r=$(cat m/.fs/revision); cp -al m/t m/links; $P restore --force $r m/links")
     w.row("erase -n of the folder, after the loss of links", LINEAR, "$P erase -n m/t", 3)
     w.sh("$P pin kept m/t; $P pin released m/t; $P pin --delete released m/t")
     one_file_rows(w, "in pins")
