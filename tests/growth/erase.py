@@ -50,8 +50,6 @@ def erasures(w: World, n: int) -> None:
     one_file_rows(w, "beside them")
     w.row("erase -n of the folder", LINEAR, "$P erase -n m/t", 3)
     w.row("erase -n of the mount", LINEAR, "$P erase -n m", 3)
-    w.sh("r=$(cat m/.fs/revision); cp -al m/t m/links; $P restore --force $r m/links")
-    w.row("erase -n of the folder, after the loss of links", LINEAR, "$P erase -n m/t", 3)
     w.sh("$P pin kept m/t; $P pin released m/t; $P pin --delete released m/t")
     one_file_rows(w, "in pins")
     # Each append to a file above 8 KiB stores a chunk.
@@ -60,5 +58,8 @@ def erasures(w: World, n: int) -> None:
     # Data that was never saved belongs to no file, so only the heads of all chunks show it.
     one_file_rows(w, "beside chunks", LINEAR)
     w.row("erase -n of the large file", LINEAR, "$P erase -n m/log", 3)
+    # Last, because each of the files then needs the whole revision in which it has lost its link.
+    w.sh("r=$(cat m/.fs/revision); cp -al m/t m/links; $P restore --force $r m/links")
+    w.row("erase -n of the folder, after the loss of links", LINEAR, "$P erase -n m/t", 3)
     w.row("erase of the folder, no scrub", LINEAR, lambda: erase_without_scrub("/t"))
     w.row("erase of one file, with its scrub", LINEAR, f"echo >m{SECRET}; $P erase --yes m{SECRET}", probes=False)
