@@ -13,6 +13,10 @@
 
 #define ERASURE_VERSIONS_MAX 1000 /* in one entry, which delays all others for milliseconds */
 
+/* Whatever needs erased content fails with COMPACTED, which mounts and etcd's clients handle. The
+ * error's text then has these words, and that of a compaction does not. */
+#define ERASURE_ERROR_WORDS "was erased"
+
 /* ---- lists of versions ---- */
 
 struct erasure_version {
@@ -48,6 +52,7 @@ enum erasure_kind {
     ERASURE_MOVED,  /* key was renamed to other, which is outside the paths */
     ERASURE_LINKED, /* other is a hard link of key, outside the paths */
     ERASURE_COPY,   /* key is a backup or swap file that still exists */
+    ERASURE_SHARED, /* old versions of key have pieces of the files, and are outside the paths */
     ERASURE_KIND_COUNT
 };
 

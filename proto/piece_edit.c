@@ -113,6 +113,12 @@ bool piece_patch_apply(struct bytes base, struct bytes patch, struct buf *ret)
     return !cursor.list.failed && cursor.end && ret->size - start <= REQUEST_SIZE_MAX;
 }
 
+bool piece_patch_next(struct piece_cursor *cursor, struct piece_extent *ret)
+{
+    (void)cursor_varint(&cursor->list);
+    return piece_cursor_next(cursor, ret);
+}
+
 /* ---- patched lists ---- */
 
 void piece_patched_encode(uint64_t base_id, struct bytes patch, struct buf *ret)

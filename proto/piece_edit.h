@@ -39,6 +39,8 @@ void piece_patch_make(struct bytes base, struct bytes list, struct buf *ret);
 /* Appends the list that patch makes of base. Extents that continue each other become one. Returns
  * false if the input is malformed, or the list would be empty or too long for a request. */
 bool piece_patch_apply(struct bytes base, struct bytes patch, struct buf *ret) MUST_USE;
+/* As piece_cursor_next, for the extents of a patch. */
+bool piece_patch_next(struct piece_cursor *cursor, struct piece_extent *ret);
 
 /* ---- patched lists ---- */
 

@@ -129,8 +129,9 @@ UNIT += tests/unit/wal/test_erase
 tests_unit_wal_test_erase_LDADD = $(WAL_TEST_LIBS)
 
 noinst_HEADERS += tests/unit/mvcc/erase_fixture.h
-UNIT += tests/unit/mvcc/test_erase tests/unit/mvcc/test_erase_random
+UNIT += tests/unit/mvcc/test_erase tests/unit/mvcc/test_erase_plan tests/unit/mvcc/test_erase_random
 tests_unit_mvcc_test_erase_LDADD = $(MVCC_LIBS)
+tests_unit_mvcc_test_erase_plan_LDADD = $(MVCC_LIBS)
 tests_unit_mvcc_test_erase_random_LDADD = $(MVCC_LIBS)
 
 UNIT += tests/unit/mvcc/test_scrub

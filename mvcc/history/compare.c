@@ -359,11 +359,6 @@ struct candidates {
     size_t count;
 };
 
-static int by_bytes(const void *left, const void *right)
-{
-    return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
-}
-
 /* Gathers the keys of the scope that changed between the revisions. ret->keys stays NULL if the
  * trees must be walked instead:
  *   - one side is the empty tree (revision 0), so every key differs;
@@ -398,7 +393,7 @@ static enum err_code candidates_compare(struct comparer *comparer, struct candid
 {
     const struct bytes *last = comparer->comparison->start_after;
     enum err_code code = ERR_OK;
-    qsort(candidates->keys, candidates->count, sizeof *candidates->keys, by_bytes);
+    qsort(candidates->keys, candidates->count, sizeof *candidates->keys, bytes_compare_items);
     for (size_t i = 0; i < candidates->count && !code && !comparer->is_stopped; i++) {
         struct stored stored[SIDE_COUNT] = {0};
         if (last && bytes_compare(candidates->keys[i], *last) <= 0)

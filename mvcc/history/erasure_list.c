@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "mvcc/history/shared_pieces.h"
 #include "mvcc/index/large.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/pinned.h"
@@ -56,7 +57,7 @@ static void want_piece(struct erasure_list *list, struct loaded_key *piece,
 /* The pieces of one version. */
 struct marking {
     struct erasure_list *list;
-    struct loaded_key *payer; /* NULL: they are spared */
+    struct loaded_key *payer;
     struct head head;
     struct arena arena;
 };
@@ -64,27 +65,19 @@ struct marking {
 static enum err_code mark_piece(struct marking *marking, uint64_t id, struct loaded_key **ret)
 {
     enum err_code code = lives_load(&marking->list->lives, piece_key(id, &marking->arena), ret);
-    if (!code && marking->payer)
+    if (!code)
         want_piece(marking->list, *ret, marking->payer);
-    else if (!code)
-        (*ret)->is_spared = true;
     return code;
 }
 
-/* In a patch, each extent follows the number of bytes that are kept (proto/piece_edit.h). */
 static enum err_code mark_extents(struct marking *marking, struct bytes extents, bool is_patch)
 {
     struct piece_cursor cursor = {.list = cursor_of(extents)};
     struct piece_extent extent;
     struct loaded_key *piece;
     enum err_code code = ERR_OK;
-    while (!code && cursor.list.rest.size) {
-        if (is_patch)
-            (void)cursor_varint(&cursor.list);
-        if (!piece_cursor_next(&cursor, &extent))
-            break;
+    while (!code && (is_patch ? piece_patch_next : piece_cursor_next)(&cursor, &extent))
         code = extent.id ? mark_piece(marking, extent.id, &piece) : ERR_OK;
-    }
     return code;
 }
 
@@ -116,19 +109,6 @@ static enum err_code want_pieces(struct marking *marking)
                                                           : mark_extents(marking, stored, false);
 }
 
-/* Takes the exact list, so that what a patch has overwritten is not spared. */
-static enum err_code spare_pieces(struct marking *marking)
-{
-    const struct history_source *source = marking->list->lives.source;
-    struct large_list found;
-    struct loaded_key *base;
-    enum err_code code =
-        large_list_read(source->view, &marking->head, &marking->arena, &found, source->err);
-    if (!code && found.base_id)
-        code = mark_piece(marking, found.base_id, &base);
-    return code ? code : mark_extents(marking, found.list, false);
-}
-
 /* A list whose base is erased had the pieces of that base erased before. */
 static enum err_code mark_pieces(struct erasure_list *list, const struct life_version *version,
                                  struct loaded_key *payer)
@@ -139,14 +119,9 @@ static enum err_code mark_pieces(struct erasure_list *list, const struct life_ve
         .head = {.mod = version->mod, .place = version->place, .list_size = version->stored_size}};
     if (!version->is_list || version->is_erased)
         return ERR_OK;
-    enum err_code code = payer ? want_pieces(&marking) : spare_pieces(&marking);
+    enum err_code code = want_pieces(&marking);
     arena_release(&marking.arena);
     return code == ERR_COMPACTED ? ERR_OK : code;
-}
-
-enum err_code erasure_list_spare(struct erasure_list *list, const struct life_version *version)
-{
-    return mark_pieces(list, version, NULL);
 }
 
 /* The first file that uses a piece puts it again without its lease. */
@@ -300,6 +275,19 @@ static enum err_code add_pieces(struct erasure_list *list, bool are_bases)
     return code;
 }
 
+static enum err_code spare_shared_pieces(struct erasure_list *list)
+{
+    struct buf users = {0};
+    enum err_code code =
+        shared_pieces_spare(&list->lives, (struct loaded_key *const *)(void *)list->pieces.data,
+                            list->pieces.size / sizeof(struct loaded_key *), &users);
+    for (size_t i = 0; i < users.size / sizeof(struct bytes); i++)
+        erasure_list_remark(list, ERASURE_SHARED, ((struct bytes *)(void *)users.data)[i],
+                            BYTES_EMPTY);
+    buf_release(&users);
+    return code;
+}
+
 /* Puts the pieces before the files, and among them the lists last (erasure_plan.versions). */
 static enum err_code prepend_pieces(struct erasure_list *list)
 {
@@ -411,8 +399,8 @@ enum err_code erasure_list_finish(struct erasure_list *list, struct erasure_plan
                                   bool *ret_more)
 {
     const struct history_source *source = list->lives.source;
-    enum err_code code = prepend_pieces(list);
-    if (code)
+    enum err_code code = spare_shared_pieces(list);
+    if (code || (code = prepend_pieces(list)))
         return code;
     struct listed_version *listed = (void *)list->versions.data;
     size_t count = list->versions.size / sizeof *listed;

@@ -1,6 +1,7 @@
 /* Collects the versions of an erasure, with all other places that hold their content: the pieces of
  * large files, and the copies that released pins have left. Its result is a plan (proto/erasure.h).
- * erasure_plan.h and short_lived.h decide which files go into it.
+ * erasure_plan.h and short_lived.h decide which files go into it. A piece stays if a version of
+ * another file uses it (shared_pieces.h).
  */
 #ifndef MVCC_HISTORY_ERASURE_LIST_H
 #define MVCC_HISTORY_ERASURE_LIST_H
@@ -21,7 +22,7 @@ struct erasure_list {
 
 void erasure_list_release(struct erasure_list *list);
 
-/* Adds the versions of life that are superseded, and have content. */
+/* Adds the versions of life, which is taken, that are superseded, and have content. */
 enum err_code erasure_list_add_life(struct erasure_list *list,
                                     const struct key_life *life) MUST_USE;
 /* Adds a version of a rollout's record, or of the note, which has the output of a command. */
@@ -30,9 +31,6 @@ void erasure_list_add_output(struct erasure_list *list, const struct loaded_key 
 /* Adds a piece if it is deleted, and no file has ever used it. */
 void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piece);
 enum err_code erasure_list_add_all_unsaved(struct erasure_list *list) MUST_USE;
-/* Keeps the pieces of version, because a file that is not erased has them too. */
-enum err_code erasure_list_spare(struct erasure_list *list,
-                                 const struct life_version *version) MUST_USE;
 /* Notes keys of the files, for the next call. Two intervals are equal, or do not overlap. */
 void erasure_list_cover(struct erasure_list *list, struct key_interval interval);
 /* Adds what released pins have of those keys. */

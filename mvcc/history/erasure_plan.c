@@ -22,7 +22,6 @@ struct search {
     struct history_source source; /* its arena is cleared for each life */
     struct arena *arena;          /* lasts for the search */
     struct plan_paths paths;      /* none: all keys */
-    struct buf queue;             /* of struct key_life *: all that are taken */
     struct buf revisions;         /* of kv_rev: those that have changed their files */
 };
 
@@ -47,14 +46,6 @@ static struct key_interval interval_below(struct arena *arena, struct bytes key)
 }
 
 /* ---- taking lives ---- */
-
-static void take(struct search *search, struct key_life *life)
-{
-    if (life->is_taken)
-        return;
-    life->is_taken = true;
-    buf_append(&search->queue, bytes_of((const void *)&life, sizeof(struct key_life *)));
-}
 
 static enum err_code load_name(struct search *search, struct bytes name, enum kv_life kind,
                                struct loaded_key **ret)
@@ -98,7 +89,7 @@ static enum err_code find_destination(struct search *search, const struct key_li
         return code;
     if (replaced.successor.size &&
         (bytes_equal(replaced.successor, name) || is_in_paths(search, replaced.successor))) {
-        take(search, last);
+        lives_take(&search->list.lives, last);
         *ret = BYTES_EMPTY;
     }
     return ERR_OK;
@@ -117,7 +108,7 @@ static enum err_code take_deleted(struct search *search, struct loaded_key *key,
             continue;
         code = find_destination(search, life, &destination);
         if (!code && !destination.size)
-            take(search, life);
+            lives_take(&search->list.lives, life);
     }
     return code;
 }
@@ -134,7 +125,7 @@ static enum err_code take_interval(struct search *search, struct key_interval in
         if (!code && until)
             code = take_deleted(search, key, until);
         for (size_t i = 0; !code && !until && i < key->count; i++)
-            take(search, &key->lives[i]);
+            lives_take(&search->list.lives, &key->lives[i]);
     }
     key_cursor_release(&cursor);
     return code;
@@ -234,59 +225,38 @@ static enum err_code take_predecessor(struct search *search, const struct key_li
         return code;
     struct key_life *before = lives_find_at(key, until);
     if (before && !life_is_current(before))
-        take(search, before);
+        lives_take(&search->list.lives, before);
     if (kind == KV_LIFE_DIRECTORY)
         return take_tree(search, previous, until);
     code = take_deleted(search, key, until);
     return code ? code : take_copies(search, previous, until);
 }
 
-static enum err_code take_lost_links(struct search *search, const struct key_life *life)
-{
-    struct buf lost = {0};
-    enum err_code code = lost_links_find(&search->lost_links, &search->source, life, &lost);
-    for (size_t at = 0; at < lost.size; at += sizeof(struct key_life *))
-        take(search, *(struct key_life **)(void *)(lost.data + at));
-    buf_release(&lost);
-    return code;
-}
-
 /* Remarks on the names that a current file has outside the paths. */
-static enum err_code remark_on_links(struct search *search, const struct key_life *life,
-                                     uint64_t file_id, bool *ret_has_any)
+static enum err_code remark_on_links(struct search *search, const struct key_life *life)
 {
     const struct history_source *source = &search->source;
+    struct tree_side side;
     struct bytes *names;
     uint32_t count = 0;
-    enum err_code code =
-        link_rows_list(source->view, file_id, source->arena, &names, &count, source->err);
-    for (uint32_t i = 0; i < count && !code; i++) {
-        if (is_in_paths(search, names[i]))
-            continue;
-        erasure_list_remark(&search->list, ERASURE_LINKED, life->key->key, names[i]);
-        *ret_has_any = true;
-    }
+    enum err_code code = tree_side_at(source, life->key->key, life->last, false, &side);
+    if (!code && tree_side_has_links(&side))
+        code = link_rows_list(source->view, side.state.meta.file_id, source->arena, &names, &count,
+                              source->err);
+    for (uint32_t i = 0; i < count && !code; i++)
+        if (!is_in_paths(search, names[i]))
+            erasure_list_remark(&search->list, ERASURE_LINKED, life->key->key, names[i]);
     return code;
 }
 
-/* A file that has left the paths keeps its last version, and with hard links all of them. */
-static enum err_code spare_if_outside(struct search *search, const struct key_life *life)
+static enum err_code remark_if_outside(struct search *search, const struct key_life *life)
 {
-    struct bytes destination = BYTES_EMPTY;
-    struct tree_side side = {0};
-    bool is_current = life_is_current(life), is_outside = false;
-    enum err_code code = is_current ? ERR_OK : find_destination(search, life, &destination);
-    if (!code && (is_current ? life->count > 1 : destination.size))
-        code = tree_side_at(&search->source, life->key->key, life->last, false, &side);
-    if (!code && destination.size) {
+    struct bytes destination;
+    if (life_is_current(life))
+        return life->count > 1 ? remark_on_links(search, life) : ERR_OK;
+    enum err_code code = find_destination(search, life, &destination);
+    if (!code && destination.size)
         erasure_list_remark(&search->list, ERASURE_MOVED, life->key->key, destination);
-        is_outside = true;
-    } else if (!code && tree_side_has_links(&side)) {
-        code = remark_on_links(search, life, side.state.meta.file_id, &is_outside);
-    }
-    size_t count = !is_outside ? 0 : tree_side_has_links(&side) ? life->count : 1;
-    for (size_t i = 0; i < count && !code; i++)
-        code = erasure_list_spare(&search->list, &life->versions[i]);
     return code;
 }
 
@@ -302,11 +272,11 @@ static enum err_code expand(struct search *search, const struct key_life *life, 
         buf_append(&search->revisions, bytes_of(&version->mod.main, sizeof(kv_rev)));
     buf_append(&search->revisions, bytes_of(&life->versions[0].ended, sizeof(kv_rev)));
     if (has_outside && is_in_paths(search, name))
-        code = spare_if_outside(search, life);
+        code = remark_if_outside(search, life);
     else if (has_outside)
         erasure_list_cover(&search->list, key_interval_of(search->arena, name));
     if (!code && has_outside)
-        code = take_lost_links(search, life);
+        code = lost_links_take(&search->lost_links, &search->source, life);
     return code ? code : erasure_list_add_life(&search->list, life);
 }
 
@@ -314,9 +284,9 @@ static enum err_code expand_all(struct search *search)
 {
     bool has_outside = !is_in_paths(search, BYTES_LITERAL("/"));
     enum err_code code = ERR_OK;
-    for (size_t at = 0; at < search->queue.size && !code; at += sizeof(struct key_life *)) {
+    for (struct key_life *life; !code && (life = lives_next_taken(&search->list.lives));) {
         arena_clear(search->source.arena);
-        code = expand(search, *(struct key_life **)(void *)(search->queue.data + at), has_outside);
+        code = expand(search, life, has_outside);
     }
     return code;
 }
@@ -338,7 +308,7 @@ static enum err_code take_everything(struct search *search)
 
 static enum err_code take_path(struct search *search, struct bytes path)
 {
-    size_t before = search->queue.size;
+    size_t before = search->list.lives.taken_count;
     struct history_scope parent = history_parent_of(path);
     if (system_is_inside(with_suffix(search->arena, path, '/')))
         return err_set(search->source.err, ERR_INVALID, "\"%s\" contains no files",
@@ -348,7 +318,7 @@ static enum err_code take_path(struct search *search, struct bytes path)
     erasure_list_cover(&search->list, key_interval_of(search->arena, path));
     erasure_list_cover(&search->list, interval_below(search->arena, path));
     enum err_code code = take_tree(search, path, 0);
-    if (code || before != search->queue.size || !path.size)
+    if (code || before != search->list.lives.taken_count || !path.size)
         return code;
     return err_set(search->source.err, ERR_NOT_FOUND, "\"%.*s\" has no history", (int)path.size,
                    (const char *)path.data);
@@ -476,7 +446,6 @@ enum err_code erasure_plan_run(const struct history_source *source,
         code = find_pins(&search, source, ret);
     if (!code)
         code = finish(&search, ret);
-    buf_release(&search.queue);
     buf_release(&search.revisions);
     lost_links_release(&search.lost_links);
     erasure_list_release(&search.list);

@@ -13,7 +13,7 @@ void lives_release(struct lives *lives)
     arena_release(&lives->arena);
 }
 
-static struct loaded_key *find(const struct lives *lives, struct bytes key)
+struct loaded_key *lives_find(const struct lives *lives, struct bytes key)
 {
     HASH_TABLE_FOR_HASH(link, &lives->keys, hash_bytes(0, key)) {
         struct loaded_key *loaded = container_of(link, struct loaded_key, link);
@@ -34,7 +34,7 @@ static struct loaded_key *add(struct lives *lives, struct bytes key)
 enum err_code lives_load(struct lives *lives, struct bytes key, struct loaded_key **ret)
 {
     struct key_cursor cursor = {.lives = lives};
-    if ((*ret = find(lives, key)))
+    if ((*ret = lives_find(lives, key)))
         return ERR_OK;
     enum err_code code = key_cursor_seek(&cursor, key);
     if (!code && cursor.key.size && bytes_equal(buf_bytes(&cursor.key), key))
@@ -56,6 +56,23 @@ struct key_life *lives_find_at(const struct loaded_key *key, kv_rev revision)
             high = middle;
     }
     return low < key->count && key->lives[low].first <= revision ? &key->lives[low] : NULL;
+}
+
+void lives_take(struct lives *lives, struct key_life *life)
+{
+    if (life->is_taken)
+        return;
+    life->is_taken = true;
+    *(lives->queue ? &lives->queue_end->next_taken : &lives->queue) = life;
+    lives->queue_end = life;
+    lives->taken_count++;
+}
+
+struct key_life *lives_next_taken(struct lives *lives)
+{
+    struct key_life *life = lives->queue;
+    lives->queue = life ? life->next_taken : NULL;
+    return life;
 }
 
 /* ---- other names ---- */
@@ -213,7 +230,7 @@ static enum err_code read_versions(struct key_cursor *cursor, struct loaded_key 
 enum err_code key_cursor_load(struct key_cursor *cursor, struct loaded_key **ret)
 {
     CHECK(cursor->key.size > 0);
-    if (!(*ret = find(cursor->lives, buf_bytes(&cursor->key)))) {
+    if (!(*ret = lives_find(cursor->lives, buf_bytes(&cursor->key)))) {
         *ret = add(cursor->lives, buf_bytes(&cursor->key));
         return read_versions(cursor, *ret);
     }

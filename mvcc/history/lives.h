@@ -19,7 +19,8 @@ struct key_life {
     kv_rev first, last; /* the revisions at which it exists; none if one revision has done both */
     const struct life_version *versions; /* newest first */
     size_t count;
-    bool is_taken;
+    bool is_taken; /* by an erasure */
+    struct key_life *next_taken;
 };
 
 struct loaded_key {
@@ -39,13 +40,22 @@ struct lives {
     const struct history_source *source;
     struct hash_table keys;
     struct arena arena;
+    struct key_life *queue, *queue_end; /* taken, and not yet returned by lives_next_taken */
+    size_t taken_count;
 };
 
 void lives_release(struct lives *lives);
 /* A key without versions has no lives. */
 enum err_code lives_load(struct lives *lives, struct bytes key, struct loaded_key **ret) MUST_USE;
+/* Returns NULL unless key is loaded. */
+struct loaded_key *lives_find(const struct lives *lives, struct bytes key);
 /* Returns the life that exists at revision, or NULL. */
 struct key_life *lives_find_at(const struct loaded_key *key, kv_rev revision);
+
+/* Marks life as taken and queues it, unless it is taken already. */
+void lives_take(struct lives *lives, struct key_life *life);
+/* Removes the first life from the queue, and returns it; NULL if there is none. */
+struct key_life *lives_next_taken(struct lives *lives);
 
 static inline bool life_is_current(const struct key_life *life)
 {

@@ -96,9 +96,8 @@ static enum err_code test_loss(const struct history_source *source, const struct
 }
 
 /* *file_id is 0 until the file has been seen with links. */
-static enum err_code find_at(struct lost_links *links, const struct history_source *source,
-                             const struct key_life *life, kv_rev revision, uint64_t *file_id,
-                             struct buf *ret)
+static enum err_code take_at(struct lost_links *links, const struct history_source *source,
+                             const struct key_life *life, kv_rev revision, uint64_t *file_id)
 {
     struct tree_side before;
     bool is_loss;
@@ -117,12 +116,12 @@ static enum err_code find_at(struct lost_links *links, const struct history_sour
     if (!is_loss || (code = read_revision(links, source, revision)))
         return code;
     for (const struct ended *ended = mark->ended; ended; ended = ended->next)
-        buf_append(ret, bytes_of((const void *)&ended->life, sizeof(struct key_life *)));
+        lives_take(links->lives, ended->life);
     return ERR_OK;
 }
 
-enum err_code lost_links_find(struct lost_links *links, const struct history_source *source,
-                              const struct key_life *life, struct buf *ret)
+enum err_code lost_links_take(struct lost_links *links, const struct history_source *source,
+                              const struct key_life *life)
 {
     struct loaded_key *record;
     uint64_t file_id = 0;
@@ -130,9 +129,9 @@ enum err_code lost_links_find(struct lost_links *links, const struct history_sou
         lives_load(links->lives, part_key(PART_RECORD, life->key->key, source->arena), &record);
     const struct key_life *records = code ? NULL : lives_find_at(record, life->last);
     if (records && !life_is_current(life))
-        code = find_at(links, source, life, life->last + 1, &file_id, ret);
+        code = take_at(links, source, life, life->last + 1, &file_id);
     for (size_t i = 0; records && i < records->count && !code; i++)
         if (records->versions[i].mod.main <= life->last)
-            code = find_at(links, source, life, records->versions[i].mod.main, &file_id, ret);
+            code = take_at(links, source, life, records->versions[i].mod.main, &file_id);
     return code;
 }

@@ -12,10 +12,9 @@ struct lost_links {
 };
 
 void lost_links_release(struct lost_links *links);
-/* Appends to ret, as pointers, the lives of the names that the file lost during life, or that were
- * deleted together with it. It may leave out those of earlier calls. source has the arena for
- * scratch data. */
-enum err_code lost_links_find(struct lost_links *links, const struct history_source *source,
-                              const struct key_life *life, struct buf *ret) MUST_USE;
+/* Takes the lives of the names that the file lost during life, or that were deleted together with
+ * it. source has the arena for scratch data. */
+enum err_code lost_links_take(struct lost_links *links, const struct history_source *source,
+                              const struct key_life *life) MUST_USE;
 
 #endif

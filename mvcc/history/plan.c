@@ -19,6 +19,7 @@
 #include "mvcc/index/large.h"
 #include "mvcc/index/pinned.h"
 #include "mvcc/index/range.h"
+#include "proto/erasure.h"
 #include "proto/pieces.h"
 #include "proto/level.h"
 
@@ -174,7 +175,7 @@ static enum err_code check_content(const struct history_source *source,
         step->has_data || keeps_value ? ERR_OK : is_erased(source, &pair->after, &is_lost);
     if (code || !is_lost)
         return code;
-    return err_set(source->err, ERR_COMPACTED, "the old content of \"%.*s\" was erased",
+    return err_set(source->err, ERR_COMPACTED, "the old content of \"%.*s\" " ERASURE_ERROR_WORDS,
                    (int)pair->key.size, (const char *)pair->key.data);
 }
 

@@ -2,6 +2,7 @@
 
 #include "mvcc/history/compare.h"
 #include "mvcc/history/erasure_list.h"
+#include "mvcc/history/lost_links.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/system.h"
 #include "proto/pieces.h"
@@ -18,6 +19,7 @@ struct reading {
     struct history_source source; /* its arena is cleared for each change */
     struct short_lived_search *search;
     struct erasure_list list;
+    struct lost_links lost_links;
     uint64_t listed_bytes;
     size_t work;
 };
@@ -124,26 +126,32 @@ static enum err_code list_origin(struct reading *reading, const struct life_vers
     return list_piece(reading, row.key);
 }
 
-/* Lists the file that had name at revision, also under its earlier names. */
+static enum err_code take_deleted(struct reading *reading, struct bytes name, kv_rev revision)
+{
+    struct loaded_key *key;
+    enum err_code code = lives_load(&reading->list.lives, name, &key);
+    struct key_life *life = code ? NULL : lives_find_at(key, revision);
+    if (life && !life_is_current(life))
+        lives_take(&reading->list.lives, life);
+    return code;
+}
+
+/* Lists the file that had name at revision, also under its earlier names and its hard links. */
 static enum err_code list_file(struct reading *reading, struct bytes name, kv_rev revision)
 {
     struct erasure_list *list = &reading->list;
-    enum err_code code = ERR_OK;
-    while (!code && name.size) {
-        struct loaded_key *key;
-        if ((code = lives_load(&list->lives, name, &key)))
-            break;
-        struct key_life *life = lives_find_at(key, revision);
-        if (!life || life->is_taken || life_is_current(life))
-            break;
-        life->is_taken = true;
-        revision = life->first - 1;
-        erasure_list_cover(list, key_interval_of(&list->lives.arena, name));
+    enum err_code code = take_deleted(reading, name, revision);
+    for (struct key_life *life; !code && (life = lives_next_taken(&list->lives));) {
+        erasure_list_cover(list, key_interval_of(&list->lives.arena, life->key->key));
         code = erasure_list_add_life(list, life);
         if (!code)
             code = list_origin(reading, &life->versions[life->count - 1]);
         if (!code)
+            code = lost_links_take(&reading->lost_links, &reading->source, life);
+        if (!code)
             code = life_find_previous_name(&reading->source, life, &name);
+        if (!code && name.size)
+            code = take_deleted(reading, name, life->first - 1);
     }
     return code;
 }
@@ -228,6 +236,7 @@ enum err_code short_lived_plan(const struct history_source *source,
     enum err_code code = ERR_OK;
     bool has_more;
     reading.source.arena = &scratch;
+    reading.lost_links.lives = &reading.list.lives;
     while (!code && !is_over(&reading))
         code = read_changes(&reading);
     code = code == ERR_NOT_FOUND ? ERR_OK : code;
@@ -236,6 +245,7 @@ enum err_code short_lived_plan(const struct history_source *source,
         code = erasure_list_add_copies(&reading.list, false);
     if (!code)
         code = erasure_list_finish(&reading.list, ret, &has_more);
+    lost_links_release(&reading.lost_links);
     erasure_list_release(&reading.list);
     arena_release(&scratch);
     return code;

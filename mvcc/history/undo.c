@@ -161,11 +161,6 @@ static enum err_code gather_touches(struct undo *undo, struct bytes revisions)
 
 /* ---- renames ---- */
 
-static int by_key(const void *left, const void *right)
-{
-    return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
-}
-
 /* Both names of each rename, and all folders above them. */
 struct ends {
     struct buf names, folders; /* of struct bytes, sorted */
@@ -181,12 +176,14 @@ static void add_end(struct ends *ends, struct bytes key)
 static void sort_keys(struct buf *keys)
 {
     if (keys->size)
-        qsort(keys->data, keys->size / sizeof(struct bytes), sizeof(struct bytes), by_key);
+        qsort(keys->data, keys->size / sizeof(struct bytes), sizeof(struct bytes),
+              bytes_compare_items);
 }
 
 static bool has_key(const struct buf *keys, struct bytes key)
 {
-    return keys->size && bsearch(&key, keys->data, keys->size / sizeof key, sizeof key, by_key);
+    return keys->size &&
+           bsearch(&key, keys->data, keys->size / sizeof key, sizeof key, bytes_compare_items);
 }
 
 static bool is_moved(const struct ends *ends, struct bytes key)

@@ -165,11 +165,6 @@ static enum err_code load_gap(struct span_cursor *cursor, int64_t *total, struct
 
 /* ---- updating the rows of a span ---- */
 
-static int key_compare(const void *left, const void *right)
-{
-    return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
-}
-
 /* Returns the keys of span_place.changed in order. The caller frees the array. */
 static struct bytes *changed_sort(struct bytes changed, size_t *ret_count)
 {
@@ -177,7 +172,7 @@ static struct bytes *changed_sort(struct bytes changed, size_t *ret_count)
     size_t count = 0;
     for (struct cursor rest = cursor_of(changed); rest.rest.size; count++)
         keys[count] = cursor_take(&rest, cursor_le32(&rest));
-    qsort(keys, count, sizeof *keys, key_compare);
+    qsort(keys, count, sizeof *keys, bytes_compare_items);
     *ret_count = count;
     return keys;
 }

@@ -17,6 +17,11 @@ int bytes_compare(struct bytes left, struct bytes right)
     return left.size < right.size ? -1 : left.size > right.size;
 }
 
+int bytes_compare_items(const void *left, const void *right)
+{
+    return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
+}
+
 bool bytes_equal(struct bytes left, struct bytes right)
 {
     return left.size == right.size &&

@@ -35,6 +35,8 @@ static inline struct bytes bytes_of_text(const char *text)
 
 /* memcmp order, the shorter first among equals: negative, 0 or positive. */
 int bytes_compare(struct bytes left, struct bytes right);
+/* The same for qsort and bsearch, in an array of struct bytes. */
+int bytes_compare_items(const void *left, const void *right);
 bool bytes_equal(struct bytes left, struct bytes right);
 bool bytes_starts_with(struct bytes whole, struct bytes prefix);
 /* The rest after the first count bytes (empty when there are fewer). */

@@ -8,6 +8,7 @@ from .rows import group
 from .world import FLAT, LINEAR, Failure, Limit, World, slurp, spit
 
 SECRET = "/t/d000/secret"
+LARGE = "head -c 5M /dev/urandom"
 COMPACTION = 3  # the field of SocketRequest (proto/schema/kv.proto) that requests a scrub
 
 
@@ -46,8 +47,12 @@ def one_file_rows(w: World, where: str, limit: Limit = FLAT) -> None:
 def erasures(w: World, n: int) -> None:
     w.start()
     make_tree("m/t", n)
-    w.sh(f"mkdir relay; echo leak >m{SECRET}; sed -i s/option_5/five/ m/t/*/*")
+    w.sh(f"mkdir relay; echo leak >m{SECRET}; {LARGE} >m/early; sed -i s/option_5/five/ m/t/*/*")
     one_file_rows(w, "beside them")
+    w.sh(f"{LARGE} >m/late; rm m/early m/late")
+    w.row("10 times erase -n of a large file, after them", FLAT, loop(10, "$P erase -n m/late"), 3)
+    # Any change during its life may have given its chunks to another file.
+    w.row("10 times erase -n of one that outlasted them", LINEAR, loop(10, "$P erase -n m/early"), 3)
     w.row("erase -n of the folder", LINEAR, "$P erase -n m/t", 3)
     w.row("erase -n of the mount", LINEAR, "$P erase -n m", 3)
     w.sh("$P pin kept m/t; $P pin released m/t; $P pin --delete released m/t")

@@ -204,6 +204,11 @@ static void print_remarks(struct erase_command *command, const struct plan *plan
                 "concordfs erase: \"%s\" still exists, and is NOT erased; if it has "
                 "the secret, remove it, and erase again",
                 path);
+        else if (item->kind == ERASURE_SHARED)
+            terminal_print_line(stderr,
+                                "concordfs erase: old versions of \"%s\" have some of the same "
+                                "data, which is NOT erased; add that path if it has the secret",
+                                path);
         else
             terminal_print_line(
                 stderr,

@@ -238,11 +238,6 @@ static bool is_state_verified(const struct audit *audit)
     return archive_backend_doubts(audit->view.backend) == doubts;
 }
 
-static int compare_keys(const void *left, const void *right)
-{
-    return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
-}
-
 size_t salvage_list_doubtful(struct store *store, void (*report)(struct bytes key))
 {
     struct audit audit = {.view = view_open(store_backend(store)),
@@ -253,7 +248,7 @@ size_t salvage_list_doubtful(struct store *store, void (*report)(struct bytes ke
     struct bytes *keys = (void *)audit.keys.data;
     size_t count = audit.keys.size / sizeof *keys, doubtful_count = 0;
     if (count)
-        qsort(keys, count, sizeof *keys, compare_keys);
+        qsort(keys, count, sizeof *keys, bytes_compare_items);
     for (size_t i = 0; i < count; i++) {
         if ((i && bytes_equal(keys[i], keys[i - 1])) || (has_state && is_verified(&audit, keys[i])))
             continue;

@@ -1,0 +1,18 @@
+/* Finds the deleted pieces that an erasure must spare, because old versions of other files use them.
+ * Renames, hard links, restores and saves of open files all give pieces to other keys.
+ *
+ * The store counts only the current users of a piece. But each version that has used one has ended
+ * before the piece did, so the changes during its life name them all. The search reads those changes,
+ * and nothing if no piece is deleted.
+ */
+#ifndef MVCC_HISTORY_SHARED_PIECES_H
+#define MVCC_HISTORY_SHARED_PIECES_H
+
+#include "mvcc/history/lives.h"
+
+/* Sets is_spared of those deleted pieces that a readable version uses whose life is not taken.
+ * Appends the keys of such versions to ret_users, each once, as struct bytes in the arena of lives. */
+enum err_code shared_pieces_spare(struct lives *lives, struct loaded_key *const *pieces,
+                                  size_t count, struct buf *ret_users) MUST_USE;
+
+#endif

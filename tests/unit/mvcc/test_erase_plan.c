@@ -1,0 +1,175 @@
+/* mvcc/history/erasure_plan.c after random changes of files that share pieces, by renames, hard
+ * links, restores and undos. Compactions and earlier erasures hide how they came to share them.
+ * SEEDS sets the number of runs. */
+#include "proto/base/rand.h"
+#include "tests/unit/mvcc/erase_fixture.h"
+
+enum { STEPS = 120 };
+
+static const char *const keys[] = {"/d/a", "/d/b", "/d/c", "/d/s/e"};
+
+struct run {
+    struct rig *rig;
+    struct rand rand;
+    unsigned remark_count; /* of shared pieces, in all runs */
+};
+
+static size_t below(struct run *run, size_t bound)
+{
+    return (size_t)rand_below(&run->rand, bound);
+}
+
+static const char *any_key(struct run *run)
+{
+    return keys[below(run, ARRAY_COUNT(keys))];
+}
+
+static kv_rev any_revision(struct run *run)
+{
+    kv_rev floor = store_compact_revision(run->rig->member.store), lowest = floor ? floor : 1;
+    return lowest + (kv_rev)below(run, (size_t)(newest(run->rig) - lowest + 1));
+}
+
+/* ---- what an erasure leaves ---- */
+
+static bool has_content(struct run *run, const struct versions *versions, size_t place)
+{
+    const struct version *version = &versions->items[place];
+    bool is_compacted = place && bytes_equal(version[-1].key, version->key) &&
+                        version[-1].head.mod.main <= store_compact_revision(run->rig->member.store);
+    return !is_compacted && !version->head.is_tombstone && !version->head.is_erased;
+}
+
+/* Sets is_used for the pieces of the version, which must all be there. */
+static void note_pieces(struct run *run, const struct view *view, const struct version *version,
+                        bool *is_used)
+{
+    struct piece_extent extent;
+    struct bytes list;
+    bool is_erased;
+    assert_ok(large_is_erased(view, &version->head, &is_erased, NULL));
+    if (is_erased)
+        fail_msg("%.*s of revision %lld has lost pieces, and is not marked", (int)version->key.size,
+                 version->key.data, (long long)version->head.mod.main);
+    assert_ok(large_list(view, &version->head, &run->rig->arena, &list, NULL));
+    for (struct piece_cursor cursor = {.list = cursor_of(list)};
+         piece_cursor_next(&cursor, &extent);)
+        is_used[extent.id] = true;
+}
+
+/* Returns for each id whether a version with content uses that piece. */
+static bool *find_used_pieces(struct run *run)
+{
+    struct versions versions = read_versions(run->rig);
+    struct view view = view_open(store_backend(run->rig->member.store));
+    bool *is_used = ARENA_NEW_ARRAY(&run->rig->arena, bool, run->rig->piece_id + 1);
+    for (size_t i = 0; i < versions.count; i++)
+        if (versions.items[i].head.list_size && has_content(run, &versions, i))
+            note_pieces(run, &view, &versions.items[i], is_used);
+    view_release(&view);
+    return is_used;
+}
+
+/* Exactly those pieces are erased that have lost their last user. */
+static void check_pieces(struct run *run, const bool *was_used)
+{
+    const bool *is_used = find_used_pieces(run);
+    struct versions versions = read_versions(run->rig);
+    for (size_t i = 0; i < versions.count; i++) {
+        uint64_t id = piece_id_of_key(versions.items[i].key);
+        if (id && id <= run->rig->piece_id && was_used[id] && !is_used[id] &&
+            has_content(run, &versions, i))
+            fail_msg("piece %llu stays without a user", (unsigned long long)id);
+    }
+}
+
+/* ---- steps ---- */
+
+static void erase_and_check(struct run *run)
+{
+    struct rig *rig = run->rig;
+    struct history_query query = {.kind = HISTORY_ERASE_PLAN,
+                                  .scope = {HISTORY_TREE, bytes_of_text(any_key(run))}};
+    struct kv_request request = {.kind = KV_HISTORY_QUERY, .query = &query};
+    struct erasure_plan plan = {0};
+    const bool *was_used = find_used_pieces(run);
+    enum err_code code = store_read(rig->member.store, &request, 0);
+    assert_true(code == ERR_NOT_FOUND ||
+                (!code && erasure_plan_decode(request.history->erasure, &rig->arena, &plan)));
+    for (size_t i = 0; i < plan.item_count; i++)
+        run->remark_count += plan.items[i].kind == ERASURE_SHARED;
+    if (plan.versions.size)
+        assert_ok(rig_apply(rig, erasure_of(plan.versions, plan.revision)));
+    kv_request_release(&request);
+    check_pieces(run, was_used);
+}
+
+static void change_file(struct run *run)
+{
+    const char *key = any_key(run), *other = any_key(run);
+    size_t kind = below(run, 12);
+    struct bytes value;
+    assert_ok(read_at(run->rig, key, 0, &value));
+    if (kind == 0) {
+        put(run->rig, key, ROW_SIZE);
+    } else if (kind < 3 || !value.size) {
+        put_pieces(run->rig, key, below(run, 2) ? 2 : MANY_EXTENTS);
+    } else if (kind < 7) {
+        append_piece(run->rig, key);
+    } else if (kind == 7) {
+        delete_file(run->rig, key);
+    } else if (key != other) {
+        enum err_code code = move(run->rig, key, other, kind < 10);
+        assert_true(code == ERR_OK || code == ERR_EXISTS);
+    }
+}
+
+static void take_step(struct run *run)
+{
+    size_t kind = below(run, 100);
+    kv_rev revision = any_revision(run), floor = store_compact_revision(run->rig->member.store);
+    struct history_change one_file = {.action = HISTORY_RESTORE,
+                                      .scope = {HISTORY_TREE, bytes_of_text(any_key(run))},
+                                      .revision = revision,
+                                      .may_be_empty = true};
+    enum err_code code = ERR_OK;
+    if (kind < 70)
+        change_file(run);
+    else if (kind < 84)
+        code =
+            rig_apply(run->rig, (struct entry_request){.kind = ENTRY_HISTORY, .change = one_file});
+    else if (kind < 90 && revision > floor + 1)
+        code = undo(run->rig, revision);
+    else if (kind < 93 && revision > floor)
+        assert_ok(announce(run->rig, revision));
+    else if (kind < 95)
+        walk_and_credit(run->rig);
+    else
+        erase_and_check(run);
+    assert_true(!code || code == ERR_COMPACTED || code == ERR_CONFLICT);
+    arena_clear(&run->rig->arena);
+}
+
+static void an_erasure_takes_the_pieces_that_no_other_version_uses(void **state)
+{
+    (void)state;
+    const char *seeds = getenv("SEEDS");
+    uint64_t count = seeds ? strtoull(seeds, NULL, 10) : test_repetitions(30, 1000);
+    struct run run = {0};
+    for (uint64_t seed = 1; seed <= count; seed++) {
+        run.rig = rig_new();
+        rand_init(&run.rand, seed);
+        for (int step = 0; step < STEPS; step++)
+            take_step(&run);
+        rig_free(run.rig);
+    }
+    assert_true(run.remark_count > 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_erasure_takes_the_pieces_that_no_other_version_uses),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
