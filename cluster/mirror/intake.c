@@ -336,7 +336,9 @@ static void follow_scrub(struct mirror *mirror)
         return;
     mirror->is_scrubbed = true;
     end_stream(mirror);
-    err_set(&why, ERR_CANCELED, "the cluster was scrubbed, so the copy is fetched again");
+    err_set(&why, scrubbed > mirror->followed_scrub ? ERR_COMPACTED : ERR_CANCELED,
+            "the cluster was scrubbed, so the copy is fetched again");
+    mirror->followed_scrub = scrubbed;
     feeder->failed(feeder, &why);
 }
 

@@ -75,7 +75,7 @@ void member_link_request_barrier(struct member_link *link, uint64_t barrier);
 void member_link_pause(struct member_link *link, bool is_paused);
 /* Ends the feed because the host cannot use it, without a call of lost. Reports are still sent. A
  * new stream begins after a pause, which is long for NO_SPACE and CONFLICT, or after an adoption.
- */
+ * It grows with each call, except for COMPACTED (mirror_feeder.failed). */
 void member_link_suspend(struct member_link *link, enum err_code why);
 /* Begins a new stream without a pause. */
 void member_link_reconnect(struct member_link *link);

@@ -127,7 +127,8 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret);
 
 struct mirror_feeder {
     /* The stream is over, because it was invalid or could not be stored. Connect again, after a
-     * pause. CONFLICT: the source is another cluster, or is behind the copy; see mirror_adopt. */
+     * pause. CONFLICT: the source is another cluster, or is behind the copy; see mirror_adopt.
+     * COMPACTED: a new scrub calls for a seed, and nothing is wrong. */
     void (*failed)(struct mirror_feeder *feeder, const struct err *why);
     /* Requests a PROGRESS with this barrier. */
     void (*request_barrier)(struct mirror_feeder *feeder, uint64_t barrier);

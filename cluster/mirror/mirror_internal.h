@@ -80,6 +80,7 @@ struct mirror {
     bool has_remains;       /* the other slot could not be opened or erased */
     bool is_scrubbed;       /* the current copy works, but a scrub calls for a new one */
     int64_t scrub_retry_ns; /* after that has failed */
+    kv_rev followed_scrub;  /* the last that has called for one */
     bool is_broken;         /* the current copy can only be read */
     bool adopts_next;       /* the next seed may be of any cluster and revision */
     bool is_held, is_stopping;

@@ -11,7 +11,8 @@
  * These are the versions that the permissions of conf hide (successor.h). The search runs backwards
  * from the paths, so its cost does not depend on the history of other files.
  *
- * A file that was moved or linked out of the paths keeps its content there, and gets a remark.
+ * A file that was moved or linked out of the paths keeps its content there, and gets a remark. So
+ * does one whose old versions share pieces with the files; shared_pieces.h has the cost of that.
  * Pieces that no file has used belong to no path, and are always taken; finding them reads the heads
  * of all pieces. erasure_output.h adds what failed commands have printed.
  */

@@ -3,6 +3,7 @@ import os
 import socket
 import subprocess
 
+from . import hosts
 from .parts import loop, make_tree, repeat, text_of
 from .rows import group
 from .world import FLAT, LINEAR, Failure, Limit, World, slurp, spit
@@ -68,3 +69,11 @@ def erasures(w: World, n: int) -> None:
     w.row("erase -n of the folder, after the loss of links", LINEAR, "$P erase -n m/t", 3)
     w.row("erase of the folder, no scrub", LINEAR, lambda: erase_without_scrub("/t"))
     w.row("erase of one file, with its scrub", LINEAR, f"echo >m{SECRET}; $P erase --yes m{SECRET}", probes=False)
+
+
+@group(2, "erasures in a row")
+def erasures_with_a_host(w: World, n: int) -> None:
+    hosts.start(w)
+    hosts.add_hosts(w, {"client mount": "mount"})
+    w.row("each waits for the host's new copy", LINEAR,
+          loop(n, f"{hosts.SAVE}; $P erase --yes m/app/changed | grep 'cleaned 1 of 1'"), probes=False)

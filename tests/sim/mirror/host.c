@@ -144,8 +144,10 @@ static void on_stream_failed(struct mirror_feeder *feeder, const struct err *why
 {
     struct host *host = container_of(feeder, struct host, feeder);
     bool may_conflict = why->code == ERR_CONFLICT && host->source->history > 0;
-    require(why->code == ERR_NO_SPACE || why->code == ERR_CANCELED || may_conflict, host,
-            why->text);
+    bool is_scrub =
+        why->code == ERR_COMPACTED && store_scrub_get(host->source->newest.store).requested.floor;
+    require(why->code == ERR_NO_SPACE || why->code == ERR_CANCELED || may_conflict || is_scrub,
+            host, why->text);
     end_connection(host);
 }
 
