@@ -85,11 +85,11 @@ static void check_pieces(struct run *run, const bool *was_used)
 
 /* ---- steps ---- */
 
-static void erase_and_check(struct run *run)
+static void erase_and_check(struct run *run, const char *key)
 {
     struct rig *rig = run->rig;
     struct history_query query = {.kind = HISTORY_ERASE_PLAN,
-                                  .scope = {HISTORY_TREE, bytes_of_text(any_key(run))}};
+                                  .scope = {HISTORY_TREE, bytes_of_text(key)}};
     struct kv_request request = {.kind = KV_HISTORY_QUERY, .query = &query};
     struct erasure_plan plan = {0};
     const bool *was_used = find_used_pieces(run);
@@ -124,20 +124,24 @@ static void change_file(struct run *run)
     }
 }
 
+static enum err_code restore_file(struct rig *rig, const char *key, kv_rev revision)
+{
+    struct history_change change = {.action = HISTORY_RESTORE,
+                                    .scope = {HISTORY_TREE, bytes_of_text(key)},
+                                    .revision = revision,
+                                    .may_be_empty = true};
+    return rig_apply(rig, (struct entry_request){.kind = ENTRY_HISTORY, .change = change});
+}
+
 static void take_step(struct run *run)
 {
     size_t kind = below(run, 100);
     kv_rev revision = any_revision(run), floor = store_compact_revision(run->rig->member.store);
-    struct history_change one_file = {.action = HISTORY_RESTORE,
-                                      .scope = {HISTORY_TREE, bytes_of_text(any_key(run))},
-                                      .revision = revision,
-                                      .may_be_empty = true};
     enum err_code code = ERR_OK;
     if (kind < 70)
         change_file(run);
     else if (kind < 84)
-        code =
-            rig_apply(run->rig, (struct entry_request){.kind = ENTRY_HISTORY, .change = one_file});
+        code = restore_file(run->rig, any_key(run), revision);
     else if (kind < 90 && revision > floor + 1)
         code = undo(run->rig, revision);
     else if (kind < 93 && revision > floor)
@@ -145,7 +149,7 @@ static void take_step(struct run *run)
     else if (kind < 95)
         walk_and_credit(run->rig);
     else
-        erase_and_check(run);
+        erase_and_check(run, any_key(run));
     assert_true(!code || code == ERR_COMPACTED || code == ERR_CONFLICT);
     arena_clear(&run->rig->arena);
 }
@@ -166,10 +170,27 @@ static void an_erasure_takes_the_pieces_that_no_other_version_uses(void **state)
     assert_true(run.remark_count > 0);
 }
 
+static void a_version_keeps_its_pieces_if_only_its_end_is_in_the_history(void **state)
+{
+    (void)state;
+    struct run run = {.rig = rig_new()};
+    kv_rev created = put_pieces(run.rig, "/d/a", 2);
+    assert_ok(move(run.rig, "/d/a", "/d/b", false));
+    assert_ok(restore_file(run.rig, "/d/a", created));
+    append_piece(run.rig, "/d/a");
+    assert_ok(announce(run.rig, put(run.rig, "/d/c", 1)));
+    delete_file(run.rig, "/d/b");
+    put(run.rig, "/d/a", 1);
+    erase_and_check(&run, "/d/b");
+    assert_int_equal(run.remark_count, 1);
+    rig_free(run.rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_erasure_takes_the_pieces_that_no_other_version_uses),
+        cmocka_unit_test(a_version_keeps_its_pieces_if_only_its_end_is_in_the_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
