@@ -46,7 +46,7 @@ bool erasure_list_fits_entry(struct bytes list);
 enum erasure_kind {
     /* What loses content: */
     ERASURE_FILE,    /* old versions of key */
-    ERASURE_UNSAVED, /* what writers have sent and never saved; it has no key */
+    ERASURE_UNSAVED, /* pieces of no version, as a rule never saved; it has no key */
     ERASURE_OUTPUT,  /* what commands of hosts have printed; it has no key either */
     /* What keeps it: */
     ERASURE_MOVED,  /* key was renamed to other, which is outside the paths */

@@ -10,13 +10,14 @@
 #include <time.h>
 
 #include "cluster/command/file_locks.h"
+#include "cluster/command/history/erased.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/rand.h"
 #include "proto/pieces.h"
 
 #define ROUNDS 3
-#define PAGE_KEYS 16 /* each may have a value of REQUEST_SIZE_MAX */
-#define LEASE_S 60   /* the lease of the new pieces lasts this long, plus 1 s for each extent */
+#define PAGE_KEYS 500
+#define LEASE_S 60 /* the lease of the new pieces lasts this long, plus 1 s for each extent */
 #define PIN_COPIES KV_PIN_PREFIX "data/"
 
 /* One extent of a file. */
@@ -284,14 +285,26 @@ static void print_file(const struct scan *scan, struct bytes key, const char *te
                         (const char *)key.data, text, reason);
 }
 
-static enum err_code visit(struct scan *scan, const struct kv_item *item)
+/* An old revision may have erased versions, which keep nothing. */
+static enum err_code read_file(struct file *file, struct bytes key)
 {
-    struct file file = {
-        .client = scan->client, .err = scan->err, .item = *item, .revision = scan->revision};
-    enum err_code code = find_partial(&file);
+    struct kv_item *item = &file->item;
+    enum err_code code =
+        read_key(file, (struct kv_range){.key = key, .want_times = true, .want_lists = true}, item);
+    if (code)
+        return erased_is_cause(code, file->err) ? ERR_OK : code;
+    item->key = key;
+    item->value = arena_copy(&file->arena, item->value);
+    return find_partial(file);
+}
+
+static enum err_code visit(struct scan *scan, struct bytes key)
+{
+    struct file file = {.client = scan->client, .err = scan->err, .revision = scan->revision};
+    enum err_code code = read_file(&file, key);
     scan->found_count += file.has_partial;
     if (!code && file.has_partial && scan->action == SCAN_NAME)
-        print_file(scan, item->key, "keeps bytes that were overwritten or truncated", "");
+        print_file(scan, key, "keeps bytes that were overwritten or truncated", "");
     if (!code && file.has_partial && scan->action == SCAN_SAVE) {
         code = save(&file, &scan->granted_s);
         /* A conflict needs another round too. It is normal for the second of two hard links, which
@@ -299,7 +312,7 @@ static enum err_code visit(struct scan *scan, const struct kv_item *item)
         scan->saved_count += !code || code == ERR_CONFLICT;
         bool is_refused = code == ERR_BUSY || code == ERR_NO_SPACE || code == ERR_TOO_BIG;
         if (is_refused)
-            print_file(scan, item->key, "cannot be saved again: ", scan->err->text);
+            print_file(scan, key, "cannot be saved again: ", scan->err->text);
         if (is_refused || code == ERR_CONFLICT)
             code = ERR_OK;
     }
@@ -318,29 +331,24 @@ static enum err_code scan_page(struct scan *scan, struct buf *next, struct bytes
                                                .revision = scan->revision,
                                                .serializable = true,
                                                .any_total = true,
-                                               .want_times = true,
-                                               .want_lists = true}};
+                                               .keys_only = true}};
     enum err_code code = client_call(scan->client, &request, &response, scan->err);
     if (code)
         return code;
     const struct kv_range_result *page = &response.result.range;
-    struct kv_item items[PAGE_KEYS];
+    struct bytes keys[PAGE_KEYS];
     struct arena arena = {0};
     size_t count = 0;
-    for (size_t i = 0; i < page->count && i < PAGE_KEYS; i++) {
-        if (!page->items[i].is_in_pieces)
-            continue;
-        items[count] = page->items[i];
-        items[count].key = arena_copy(&arena, page->items[i].key);
-        items[count++].value = arena_copy(&arena, page->items[i].value);
-    }
+    for (size_t i = 0; i < page->count && i < PAGE_KEYS; i++)
+        if (page->items[i].is_in_pieces)
+            keys[count++] = arena_copy(&arena, page->items[i].key);
     buf_clear(next);
     if (page->more && page->count) {
         buf_append(next, page->items[page->count - 1].key);
         buf_append_u8(next, 0);
     }
     for (size_t i = 0; i < count && !code; i++)
-        code = visit(scan, &items[i]);
+        code = visit(scan, keys[i]);
     arena_release(&arena);
     return code;
 }

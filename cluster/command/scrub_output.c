@@ -1,5 +1,6 @@
 #include "cluster/command/scrub_output.h"
 
+#include "cluster/command/history/erased.h"
 #include "cluster/fleet/fleet_txn.h"
 #include "proto/hook_output.h"
 #include "proto/rollout.h"
@@ -87,6 +88,8 @@ enum err_code scrub_output_find(const struct scrub *scrub, kv_rev revision, bool
 {
     struct findings found = {.scrub = scrub};
     enum err_code code = search(scrub->client, revision, &found, err);
+    if (erased_is_cause(code, err)) /* one erased record fails the whole range */
+        code = search(scrub->client, 0, &found, err);
     if (!code)
         *ret = has_output(&found);
     findings_release(&found);

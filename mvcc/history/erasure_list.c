@@ -131,19 +131,29 @@ void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piec
         want_piece(list, piece, &list->unsaved);
 }
 
-/* Loads only the pieces whose deletion follows a version with a lease, which are few. */
-enum err_code erasure_list_add_all_unsaved(struct erasure_list *list)
+/* A piece that an erasure has spared loses its last user if the floor passes that, but not the piece. */
+static bool may_be_orphan(const struct history_source *source, const struct head *head,
+                          kv_rev deleted)
+{
+    return !head->is_erased && head->create_revision <= source->floor && deleted > source->floor &&
+           deleted <= source->erased_floor;
+}
+
+/* Loads only the pieces that may have no user, which are few. */
+enum err_code erasure_list_add_all_unused(struct erasure_list *list)
 {
     struct key_cursor cursor = {.lives = &list->lives};
     struct loaded_key *piece;
     enum err_code code = key_cursor_seek(&cursor, BYTES_LITERAL(KV_PIECE_PREFIX));
     while (!code && piece_is_key(buf_bytes(&cursor.key))) {
-        bool is_deleted = cursor.head.is_tombstone;
-        if ((code = key_cursor_next_row(&cursor)) || !is_deleted || !cursor.head.lease ||
+        kv_rev deleted = cursor.head.is_tombstone ? cursor.head.mod.main : 0;
+        if ((code = key_cursor_next_row(&cursor)) || !deleted || cursor.head.is_tombstone ||
             !piece_is_key(buf_bytes(&cursor.key)))
             continue;
-        if (!(code = lives_load(&list->lives, buf_bytes(&cursor.key), &piece)))
-            erasure_list_add_unsaved(list, piece);
+        bool is_wanted =
+            cursor.head.lease || may_be_orphan(list->lives.source, &cursor.head, deleted);
+        if (is_wanted && !(code = lives_load(&list->lives, buf_bytes(&cursor.key), &piece)))
+            want_piece(list, piece, &list->unsaved);
     }
     key_cursor_release(&cursor);
     return code;
@@ -183,7 +193,7 @@ static enum err_code add_key(struct erasure_list *list, struct loaded_key *key,
 {
     enum err_code code = ERR_OK;
     for (const struct key_life *life = key->lives; life < key->lives + key->count; life++)
-        for (size_t i = 0; i < life->count && !code; i++)
+        for (size_t i = 0; i < life->count && !life->is_spared && !code; i++)
             if (add_version(list, key, &life->versions[i], payer) && with_pieces)
                 code = mark_pieces(list, &life->versions[i], payer);
     return code;
@@ -269,8 +279,7 @@ static enum err_code add_pieces(struct erasure_list *list, bool are_bases)
     struct loaded_key *const *pieces = (struct loaded_key *const *)(void *)list->pieces.data;
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < list->pieces.size / sizeof(struct loaded_key *) && !code; i++)
-        if (pieces[i]->is_base == are_bases && !pieces[i]->is_spared &&
-            !lives_have_current(pieces[i]))
+        if (pieces[i]->is_base == are_bases && !lives_have_current(pieces[i]))
             code = add_key(list, pieces[i], pieces[i]->payer, false);
     return code;
 }

@@ -16,7 +16,7 @@ struct erasure_list {
     struct buf pieces;         /* of struct loaded_key *: those with a payer */
     struct buf intervals;      /* of struct key_interval */
     struct buf remarks;        /* of struct erasure_item */
-    struct loaded_key unsaved; /* the payer of pieces that no file has used */
+    struct loaded_key unsaved; /* the payer of pieces that no version uses */
     struct loaded_key output;  /* that of records and notes */
 };
 
@@ -30,7 +30,8 @@ void erasure_list_add_output(struct erasure_list *list, const struct loaded_key 
                              const struct life_version *version);
 /* Adds a piece if it is deleted, and no file has ever used it. */
 void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piece);
-enum err_code erasure_list_add_all_unsaved(struct erasure_list *list) MUST_USE;
+/* Adds all deleted pieces that no version with content uses. It reads the heads of all pieces. */
+enum err_code erasure_list_add_all_unused(struct erasure_list *list) MUST_USE;
 /* Notes keys of the files, for the next call. Two intervals are equal, or do not overlap. */
 void erasure_list_cover(struct erasure_list *list, struct key_interval interval);
 /* Adds what released pins have of those keys. */

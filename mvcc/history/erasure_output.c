@@ -79,15 +79,22 @@ static int by_revision(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
+/* Of the compacted revisions, only one can still have its note. Seeking the others would pass all
+ * deleted rows each time. */
 static enum err_code add_notes(struct search *search)
 {
     kv_rev *revisions = (void *)search->revisions->data;
     size_t count = search->revisions->size / sizeof *revisions;
-    enum err_code code = ERR_OK;
+    const struct history_source *source = &search->source;
+    struct head oldest;
+    enum err_code code =
+        index_newest(source->view, BYTES_LITERAL(KV_NOTE_KEY), source->floor, &oldest, source->err);
+    kv_rev from = code ? source->floor + 1 : oldest.mod.main;
+    code = code == ERR_NOT_FOUND ? ERR_OK : code;
     if (count)
         qsort(revisions, count, sizeof *revisions, by_revision);
     for (size_t i = 0; i < count && !code; i++)
-        if (revisions[i] && (!i || revisions[i] != revisions[i - 1]))
+        if (revisions[i] >= from && (!i || revisions[i] != revisions[i - 1]))
             code = add_note(search, revisions[i]);
     return code;
 }

@@ -16,12 +16,19 @@
 #include "mvcc/index/system.h"
 #include "proto/temp_name.h"
 
+/* A name whose backup, swap and temporary files count up to a revision. */
+struct original {
+    struct bytes key;
+    kv_rev until;
+};
+
 struct search {
     struct erasure_list list;
     struct lost_links lost_links;
     struct history_source source; /* its arena is cleared for each life */
     struct arena *arena;          /* lasts for the search */
     struct plan_paths paths;      /* none: all keys */
+    struct buf originals;         /* of struct original: their copies are still to be taken */
     struct buf revisions;         /* of kv_rev: those that have changed their files */
 };
 
@@ -172,41 +179,81 @@ static enum err_code take_copy(struct search *search, struct loaded_key *key, kv
     return take_deleted(search, key, until);
 }
 
-static enum err_code take_copies_with(struct search *search, const struct kv_lookup *file,
-                                      struct bytes prefix, kv_rev until)
+static enum err_code take_copies_with(struct search *search, struct key_cursor *cursor,
+                                      const struct kv_lookup *file, struct bytes prefix,
+                                      kv_rev until)
 {
-    struct key_cursor cursor = {.lives = &search->list.lives};
-    enum err_code code = key_cursor_seek(&cursor, prefix);
-    while (!code && bytes_starts_with(buf_bytes(&cursor.key), prefix)) {
-        struct bytes key = buf_bytes(&cursor.key), name = bytes_skip(key, file->directory.size);
+    enum err_code code = ERR_OK;
+    while (!code && bytes_starts_with(buf_bytes(&cursor->key), prefix)) {
+        struct bytes key = buf_bytes(&cursor->key), name = bytes_skip(key, file->directory.size);
         const uint8_t *slash = memchr(name.data, '/', name.size);
         struct loaded_key *loaded;
+        arena_clear(search->source.arena);
         key.size = slash ? (size_t)(slash - key.data) : key.size;
         if (slash || !is_named_after(name, file->name))
-            code =
-                key_cursor_seek(&cursor, with_suffix(search->source.arena, key, slash ? '0' : 0));
-        else if (!(code = key_cursor_load(&cursor, &loaded)))
+            code = key_cursor_seek(cursor, with_suffix(search->source.arena, key, slash ? '0' : 0));
+        else if (!(code = key_cursor_load(cursor, &loaded)))
             code = take_copy(search, loaded, until);
     }
-    key_cursor_release(&cursor);
     return code;
 }
 
-/* Every name that temp_name_original reduces to that of file begins in one of these ways. */
-static enum err_code take_copies(struct search *search, struct bytes file, kv_rev until)
+/* A seek passes all rows that a compaction has just deleted there, such as the temporary names of a
+ * whole folder. So one cursor serves the sorted names, until it may have passed a copy of the next. */
+static enum err_code take_copies_of_form(struct search *search, const struct original *originals,
+                                         size_t count, const char *before, const char *after)
+{
+    struct key_cursor cursor = {.lives = &search->list.lives};
+    struct buf prefix = {0}, empty_from = {0}; /* no key is between that and the cursor */
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < count && !code; i++) {
+        struct kv_lookup file = kv_lookup_of(originals[i].key);
+        buf_assign(&prefix, file.directory);
+        buf_append(&prefix, bytes_of_text(before));
+        buf_append(&prefix, file.name);
+        buf_append(&prefix, bytes_of_text(after));
+        struct bytes from = buf_bytes(&prefix);
+        if (!empty_from.size || bytes_compare(from, buf_bytes(&empty_from)) < 0 ||
+            key_cursor_is_before(&cursor, from)) {
+            code = key_cursor_seek_anywhere(&cursor, from);
+            buf_assign(&empty_from, from);
+        }
+        if (!code && bytes_starts_with(buf_bytes(&cursor.key), from)) {
+            code = take_copies_with(search, &cursor, &file, from, originals[i].until);
+            buf_clear(&empty_from);
+        }
+    }
+    key_cursor_release(&cursor);
+    buf_release(&prefix);
+    buf_release(&empty_from);
+    return code;
+}
+
+static void note_original(struct search *search, struct bytes key, kv_rev until)
+{
+    struct original original = {arena_copy(search->arena, key), until};
+    if (kv_lookup_of(key).name.size)
+        buf_append(&search->originals, bytes_of(&original, sizeof original));
+}
+
+static int by_key(const void *left, const void *right)
+{
+    return bytes_compare(((const struct original *)left)->key,
+                         ((const struct original *)right)->key);
+}
+
+/* Every name that temp_name_original reduces to another one begins in one of these ways. */
+static enum err_code take_copies(struct search *search)
 {
     static const char *const forms[][2] = {{"", "~"}, {"", "."}, {"", "-"}, {".", "."}, {"#", "#"}};
-    struct kv_lookup lookup = kv_lookup_of(file);
-    struct buf prefix = {0};
+    struct original *originals = (void *)search->originals.data;
+    size_t count = search->originals.size / sizeof *originals;
     enum err_code code = ERR_OK;
-    for (size_t i = 0; i < ARRAY_COUNT(forms) && lookup.name.size && !code; i++) {
-        buf_assign(&prefix, lookup.directory);
-        buf_append(&prefix, bytes_of_text(forms[i][0]));
-        buf_append(&prefix, lookup.name);
-        buf_append(&prefix, bytes_of_text(forms[i][1]));
-        code = take_copies_with(search, &lookup, buf_bytes(&prefix), until);
-    }
-    buf_release(&prefix);
+    if (count)
+        qsort(originals, count, sizeof *originals, by_key);
+    for (size_t i = 0; i < ARRAY_COUNT(forms) && !code; i++)
+        code = take_copies_of_form(search, originals, count, forms[i][0], forms[i][1]);
+    buf_clear(&search->originals);
     return code;
 }
 
@@ -228,8 +275,8 @@ static enum err_code take_predecessor(struct search *search, const struct key_li
         lives_take(&search->list.lives, before);
     if (kind == KV_LIFE_DIRECTORY)
         return take_tree(search, previous, until);
-    code = take_deleted(search, key, until);
-    return code ? code : take_copies(search, previous, until);
+    note_original(search, previous, until);
+    return take_deleted(search, key, until);
 }
 
 /* Remarks on the names that a current file has outside the paths. */
@@ -287,6 +334,8 @@ static enum err_code expand_all(struct search *search)
     for (struct key_life *life; !code && (life = lives_next_taken(&search->list.lives));) {
         arena_clear(search->source.arena);
         code = expand(search, life, has_outside);
+        if (!code && !search->list.lives.queue)
+            code = take_copies(search);
     }
     return code;
 }
@@ -331,8 +380,8 @@ static enum err_code take_paths(struct search *search)
     for (size_t i = 0; i < paths->count && !code; i++)
         code = take_path(search, paths->items[i].key);
     for (size_t i = 0; i < paths->count && !code; i++)
-        code = take_copies(search, paths->items[i].key, search->source.newest);
-    return code;
+        note_original(search, paths->items[i].key, search->source.newest);
+    return code ? code : take_copies(search);
 }
 
 /* ---- other places ---- */
@@ -439,13 +488,14 @@ enum err_code erasure_plan_run(const struct history_source *source,
     if (!code)
         code = erasure_list_add_copies(&search.list, true);
     if (!code)
-        code = erasure_list_add_all_unsaved(&search.list);
+        code = erasure_list_add_all_unused(&search.list);
     if (!code)
         code = erasure_output_add(&search.list, &search.revisions, overlaps_paths, &search);
     if (!code)
         code = find_pins(&search, source, ret);
     if (!code)
         code = finish(&search, ret);
+    buf_release(&search.originals);
     buf_release(&search.revisions);
     lost_links_release(&search.lost_links);
     erasure_list_release(&search.list);

@@ -13,7 +13,7 @@
  *
  * A file that was moved or linked out of the paths keeps its content there, and gets a remark. So
  * does one whose old versions share pieces with the files; shared_pieces.h has the cost of that.
- * Pieces that no file has used belong to no path, and are always taken; finding them reads the heads
+ * Pieces that no version uses belong to no path, and are always taken; finding them reads the heads
  * of all pieces. erasure_output.h adds what failed commands have printed.
  */
 #ifndef MVCC_HISTORY_ERASURE_PLAN_H

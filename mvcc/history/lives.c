@@ -107,9 +107,9 @@ static enum err_code find_other_name(const struct history_source *source,
 {
     enum kv_life kind;
     struct bytes name = life_name(life, &kind);
-    bool may_have = life->first <= life->last;
-    enum err_code code =
-        may_have ? may_rename(source, own_at > other_at ? own_at : other_at, &may_have) : ERR_OK;
+    kv_rev revision = own_at > other_at ? own_at : other_at;
+    bool may_have = life->first <= life->last && revision > source->floor;
+    enum err_code code = may_have ? may_rename(source, revision, &may_have) : ERR_OK;
     *ret = BYTES_EMPTY;
     return code || !may_have ? code
                              : successor_find_other_name(source, name, kind, own_at, other_at, ret);
@@ -148,7 +148,7 @@ static enum err_code read_row(struct key_cursor *cursor)
                                      : ERR_OK;
 }
 
-static enum err_code seek(struct key_cursor *cursor, struct bytes from)
+enum err_code key_cursor_seek_anywhere(struct key_cursor *cursor, struct bytes from)
 {
     struct buf row = {0};
     buf_append_u8(&row, COLUMN_KEY);
@@ -170,7 +170,7 @@ enum err_code key_cursor_seek(struct key_cursor *cursor, struct bytes from)
 {
     bool is_there =
         cursor->rows && (!cursor->key.size || bytes_compare(buf_bytes(&cursor->key), from) >= 0);
-    return is_there ? ERR_OK : seek(cursor, from);
+    return is_there ? ERR_OK : key_cursor_seek_anywhere(cursor, from);
 }
 
 bool key_cursor_is_before(const struct key_cursor *cursor, struct bytes end)
@@ -235,7 +235,7 @@ enum err_code key_cursor_load(struct key_cursor *cursor, struct loaded_key **ret
         return read_versions(cursor, *ret);
     }
     buf_append_u8(&cursor->key, 0);
-    return seek(cursor, buf_bytes(&cursor->key));
+    return key_cursor_seek_anywhere(cursor, buf_bytes(&cursor->key));
 }
 
 void key_cursor_release(struct key_cursor *cursor)

@@ -19,7 +19,8 @@ struct key_life {
     kv_rev first, last; /* the revisions at which it exists; none if one revision has done both */
     const struct life_version *versions; /* newest first */
     size_t count;
-    bool is_taken; /* by an erasure */
+    bool is_taken;  /* by an erasure */
+    bool is_spared; /* of a piece: a version that stays uses it */
     struct key_life *next_taken;
 };
 
@@ -31,8 +32,8 @@ struct loaded_key {
 
     size_t examined;               /* the first lives */
     uint64_t version_count, bytes; /* as in erasure_item */
-    struct loaded_key *payer;      /* of a piece: a file that has used it */
-    bool is_base, is_spared;       /* of a piece: it holds a list; a file that stays has used it */
+    struct loaded_key *payer; /* of a piece: a file that has used it; with an empty key, none */
+    bool is_base;             /* of a piece: it holds a list */
 };
 
 /* Zeroed memory with a source is empty. All keys live until lives_release. */
@@ -86,8 +87,8 @@ struct key_interval {
 /* Returns the interval that has only key, in arena. */
 struct key_interval key_interval_of(struct arena *arena, struct bytes key);
 
-/* Visits every key that has a version or a tombstone. It moves only forward. Zeroed memory with
- * lives stands before all keys. */
+/* Visits every key that has a version or a tombstone. Zeroed memory with lives stands before all
+ * keys. */
 struct key_cursor {
     struct lives *lives;
     struct buf key;   /* empty at the end */
@@ -97,6 +98,8 @@ struct key_cursor {
 
 /* Moves to the first key at or after from, unless it is there or further already. */
 enum err_code key_cursor_seek(struct key_cursor *cursor, struct bytes from) MUST_USE;
+/* The same, also backwards. */
+enum err_code key_cursor_seek_anywhere(struct key_cursor *cursor, struct bytes from) MUST_USE;
 bool key_cursor_is_before(const struct key_cursor *cursor, struct bytes end);
 /* Loads the key on which it stands, and moves to the next one. */
 enum err_code key_cursor_load(struct key_cursor *cursor, struct loaded_key **ret) MUST_USE;

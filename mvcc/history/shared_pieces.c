@@ -22,11 +22,15 @@ struct search {
     struct lives *lives;
     struct deleted_piece *pieces; /* by id */
     size_t count;
-    kv_rev first, last;      /* the revisions at which any of them exists */
-    uint64_t unrelated_base; /* the last base that had none of them */
+    kv_rev first, last; /* the revisions at which any of them exists */
     struct hash_table seen;
     struct buf keys; /* of struct bytes: those in seen */
     struct arena arena, scratch;
+
+    /* Of the current key: */
+    struct buf heads;      /* of struct head: its versions that may use them, newest first */
+    uint64_t settled_base; /* the last one, if is_settled */
+    bool is_user;
 };
 
 static int by_id(const void *left, const void *right)
@@ -37,46 +41,69 @@ static int by_id(const void *left, const void *right)
 
 /* ---- one version ---- */
 
-/* Returns true if id is among the deleted pieces. So does the next function for any extent. */
-static bool test_piece(struct search *search, uint64_t id, bool spares)
+static struct loaded_key *find_piece(const struct search *search, uint64_t id)
 {
-    struct deleted_piece *piece = bsearch(&(struct deleted_piece){.id = id}, search->pieces,
-                                          search->count, sizeof *piece, by_id);
-    if (piece && spares)
-        piece->key->is_spared = true;
-    return piece != NULL;
+    const struct deleted_piece *piece = bsearch(&(struct deleted_piece){.id = id}, search->pieces,
+                                                search->count, sizeof *piece, by_id);
+    return piece ? piece->key : NULL;
 }
 
-static bool test_extents(struct search *search, struct bytes extents, bool is_patch, bool spares)
+static void spare_piece(struct search *search, uint64_t id, kv_rev revision)
+{
+    const struct loaded_key *piece = find_piece(search, id);
+    struct key_life *life = piece ? lives_find_at(piece, revision) : NULL;
+    if (!life)
+        return;
+    life->is_spared = true;
+    search->is_user |= piece->payer->key.size > 0;
+}
+
+static void spare_extents(struct search *search, struct bytes extents, bool is_patch,
+                          kv_rev revision)
 {
     struct piece_cursor cursor = {.list = cursor_of(extents)};
     struct piece_extent extent;
-    bool has_any = false;
     while ((is_patch ? piece_patch_next : piece_cursor_next)(&cursor, &extent))
-        has_any |= test_piece(search, extent.id, spares);
-    return has_any;
+        spare_piece(search, extent.id, revision);
 }
 
-/* Takes the exact list, so that what a patch has overwritten is not spared. An unrelated base is
- * read only for the first of its patches: a database has many versions with long lists. */
-static enum err_code spare_version(struct search *search, const struct head *head, bool *is_user)
+/* Returns true if no version from revision on can spare another piece of base. */
+static bool is_settled(const struct search *search, struct bytes base, kv_rev revision)
+{
+    struct piece_cursor cursor = {.list = cursor_of(base)};
+    struct piece_extent extent;
+    while (piece_cursor_next(&cursor, &extent)) {
+        const struct loaded_key *piece = find_piece(search, extent.id);
+        for (size_t i = 0; piece && i < piece->count; i++)
+            if (!piece->lives[i].is_spared && piece->lives[i].last >= revision)
+                return false;
+    }
+    return true;
+}
+
+/* Takes the exact list, so that what a patch has overwritten is not spared. As a rule, only the first
+ * patch of a base needs that: a database has many versions with long lists. */
+static enum err_code spare_version(struct search *search, const struct head *head)
 {
     const struct history_source *source = search->lives->source;
+    kv_rev revision = head->mod.main;
     struct large_list found;
     struct bytes stored, patch;
-    uint64_t base_id;
+    uint64_t base_id = 0;
     arena_clear(&search->scratch);
     enum err_code code = index_stored(source->view, head, &search->scratch, &stored, source->err);
-    if (code || (piece_patched_decode(stored, &base_id, &patch) &&
-                 base_id == search->unrelated_base && !test_extents(search, patch, true, false)))
-        return code;
-    code = large_list_read(source->view, head, &search->scratch, &found, source->err);
     if (code)
         return code;
-    *is_user |= test_extents(search, found.list, false, true);
-    if (!test_piece(search, found.base_id, true) && !test_extents(search, found.base, false, false))
-        search->unrelated_base = found.base_id;
-    return ERR_OK;
+    if (piece_patched_decode(stored, &base_id, &patch) && base_id == search->settled_base) {
+        spare_extents(search, patch, true, revision);
+    } else if (!(code =
+                     large_list_read(source->view, head, &search->scratch, &found, source->err))) {
+        spare_extents(search, found.list, false, revision);
+        search->settled_base = is_settled(search, found.base, revision) ? base_id : 0;
+    }
+    if (!code)
+        spare_piece(search, base_id, revision);
+    return code;
 }
 
 /* ---- the keys that have changed ---- */
@@ -125,16 +152,21 @@ static bool may_use(const struct search *search, struct bytes key, const struct 
     return !loaded || !lives_find_at(loaded, head->mod.main)->is_taken;
 }
 
-static enum err_code spare_key(struct search *search, struct key_cursor *cursor, struct bytes key,
-                               bool *is_user)
+static enum err_code spare_key(struct search *search, struct key_cursor *cursor, struct bytes key)
 {
     enum err_code code = key_cursor_seek(cursor, key);
-    for (kv_rev ended = 0; !code && bytes_equal(buf_bytes(&cursor->key), key);) {
+    buf_clear(&search->heads);
+    search->settled_base = 0;
+    search->is_user = false;
+    for (kv_rev ended = 0; !code && bytes_equal(buf_bytes(&cursor->key), key);
+         code = key_cursor_next_row(cursor)) {
         if (may_use(search, key, &cursor->head, ended))
-            code = spare_version(search, &cursor->head, is_user);
+            buf_append(&search->heads, bytes_of(&cursor->head, sizeof cursor->head));
         ended = cursor->head.mod.main;
-        if (!code || code == ERR_COMPACTED) /* that version is erased */
-            code = key_cursor_next_row(cursor);
+    }
+    for (size_t i = search->heads.size / sizeof(struct head); !code && i--;) {
+        code = spare_version(search, (const struct head *)(void *)search->heads.data + i);
+        code = code == ERR_COMPACTED ? ERR_OK : code; /* that version is erased */
     }
     return code;
 }
@@ -149,9 +181,8 @@ static enum err_code spare_keys(struct search *search, struct buf *ret_users)
     if (count)
         qsort(keys, count, sizeof *keys, bytes_compare_items);
     for (size_t i = 0; i < count && !code; i++) {
-        bool is_user = false;
-        code = spare_key(search, &cursor, keys[i], &is_user);
-        if (!is_user)
+        code = spare_key(search, &cursor, keys[i]);
+        if (!search->is_user)
             continue;
         struct bytes user = arena_copy(&search->lives->arena, keys[i]);
         buf_append(ret_users, bytes_of(&user, sizeof user));
@@ -162,28 +193,31 @@ static enum err_code spare_keys(struct search *search, struct buf *ret_users)
 
 /* ---- the whole ---- */
 
+/* A piece that still had its lease at the end was never used. */
 static void add_piece(struct search *search, struct loaded_key *piece)
 {
-    kv_rev first = piece->lives[0].first, last = piece->lives[piece->count - 1].last;
-    search->first = search->count && search->first < first ? search->first : first;
-    search->last = search->last > last ? search->last : last;
-    search->pieces[search->count++] = (struct deleted_piece){piece_id_of_key(piece->key), piece};
+    bool has_content = false;
+    for (const struct key_life *life = piece->lives; life < piece->lives + piece->count; life++) {
+        if (life->versions[0].is_erased || life->versions[0].has_lease)
+            continue;
+        search->first = search->first < life->first ? search->first : life->first;
+        search->last = search->last > life->last ? search->last : life->last;
+        has_content = true;
+    }
+    if (has_content)
+        search->pieces[search->count++] =
+            (struct deleted_piece){piece_id_of_key(piece->key), piece};
 }
 
 enum err_code shared_pieces_spare(struct lives *lives, struct loaded_key *const *pieces,
                                   size_t count, struct buf *ret_users)
 {
-    struct search search = {.lives = lives};
+    struct search search = {.lives = lives, .first = lives->source->newest};
     enum err_code code = ERR_OK;
     search.pieces = ARENA_NEW_ARRAY(&search.arena, struct deleted_piece, count);
-    for (size_t i = 0; i < count; i++) {
-        const struct loaded_key *piece = pieces[i];
-        const struct life_version *newest =
-            piece->count ? piece->lives[piece->count - 1].versions : NULL;
-        /* A piece that still had its lease at the end was never used. */
-        if (newest && newest->ended && !newest->has_lease && !newest->is_erased)
+    for (size_t i = 0; i < count; i++)
+        if (!lives_have_current(pieces[i]))
             add_piece(&search, pieces[i]);
-    }
     if (search.count) {
         qsort(search.pieces, search.count, sizeof *search.pieces, by_id);
         code = find_keys(&search);
@@ -191,6 +225,7 @@ enum err_code shared_pieces_spare(struct lives *lives, struct loaded_key *const 
     if (!code)
         code = spare_keys(&search, ret_users);
     buf_release(&search.keys);
+    buf_release(&search.heads);
     hash_table_release(&search.seen);
     arena_release(&search.scratch);
     arena_release(&search.arena);

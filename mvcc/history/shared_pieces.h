@@ -10,8 +10,9 @@
 
 #include "mvcc/history/lives.h"
 
-/* Sets is_spared of those deleted pieces that a readable version uses whose life is not taken.
- * Appends the keys of such versions to ret_users, each once, as struct bytes in the arena of lives. */
+/* Sets is_spared of each life of the deleted pieces in which a readable version uses them whose own
+ * life is not taken. Appends the keys of such versions to ret_users, as struct bytes in the arena of
+ * lives, unless the pieces have no file as their payer. */
 enum err_code shared_pieces_spare(struct lives *lives, struct loaded_key *const *pieces,
                                   size_t count, struct buf *ret_users) MUST_USE;
 

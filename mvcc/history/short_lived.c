@@ -6,6 +6,7 @@
 #include "mvcc/index/changes.h"
 #include "mvcc/index/system.h"
 #include "proto/pieces.h"
+#include "proto/quota_room.h"
 
 #define WORK_MAX 4000000 /* a change counts 1 */
 #define DELETION_WORK 50
@@ -118,7 +119,7 @@ static enum err_code list_origin(struct reading *reading, const struct life_vers
 {
     const struct history_source *source = &reading->source;
     struct change_row row;
-    if (revision_compare(version->place, version->mod) == 0)
+    if (revision_compare(version->place, version->mod) == 0 || version->place.main <= source->floor)
         return ERR_OK;
     enum err_code code = changes_at(source->view, version->place, source->arena, &row, source->err);
     if (code || revision_compare(row.revision, version->place) != 0 || !piece_is_key(row.key))
@@ -160,20 +161,32 @@ static enum err_code list_file(struct reading *reading, struct bytes name, kv_re
 
 static bool is_burst(const struct reading *reading)
 {
-    return reading->search->bytes > reading->source.settings.quota_limit / SHORT_LIVED_BURST_PARTS;
+    return reading->search->hour.bytes >
+           reading->source.settings.quota_limit / SHORT_LIVED_BURST_PARTS;
 }
 
 static enum err_code list_deletion(struct reading *reading, const struct change_row *row,
                                    const struct head *head)
 {
-    const struct short_lived_search *search = reading->search;
+    const struct short_lived_hour *hour = &reading->search->hour;
     bool is_spared =
-        head->size < search->bytes / search->count / SPARED_PARTS && head->size < SPARED_BYTES_MAX;
+        head->size < hour->bytes / hour->count / SPARED_PARTS && head->size < SPARED_BYTES_MAX;
     if (is_spared || head->is_erased)
         return ERR_OK;
     reading->listed_bytes += head->size;
     return piece_is_key(row->key) ? list_piece(reading, row->key)
                                   : list_file(reading, row->key, row->revision.main - 1);
+}
+
+/* Goes back to the first deletion that is not kept. A copy is written before any of it is deleted,
+ * so what has followed the birth of head is probably a part of it. */
+static void begin_burst(struct short_lived_search *search, const struct head *head)
+{
+    struct revision born = {head->create_revision, 0};
+    const struct short_lived_hour *hour = &search->hour;
+    search->next = revision_compare(born, hour->first) < 0    ? hour->first
+                   : revision_compare(born, hour->unkept) < 0 ? born
+                                                              : hour->unkept;
 }
 
 /* Counts a short-lived deletion, or lists it if its hour is known to be a burst. Erased versions
@@ -182,16 +195,18 @@ static enum err_code take_deletion(struct reading *reading, const struct change_
                                    const struct head *head)
 {
     struct short_lived_search *search = reading->search;
-    if (!search->count || row->time - search->began > SHORT_LIVED_NS || row->time < search->began)
-        *search = (struct short_lived_search){.next = search->next, .began = row->time};
+    struct short_lived_hour *hour = &search->hour;
+    if (!hour->count || row->time - hour->began > SHORT_LIVED_NS || row->time < hour->began)
+        *hour = (struct short_lived_hour){.began = row->time, .first = row->revision};
     if (is_burst(reading))
         return list_deletion(reading, row, head);
-    if (search->bytes <= reading->source.settings.quota_limit / SHORT_LIVED_KEPT_PARTS)
-        search->first = row->revision;
-    search->count++;
-    search->bytes += head->size;
+    if (hour->bytes <= reading->source.settings.quota_limit / SHORT_LIVED_KEPT_PARTS)
+        hour->unkept = row->revision;
+    hour->count++;
+    hour->bytes += head->size;
+    search->unsaved_bytes += piece_is_key(row->key) && !head->is_erased ? head->size : 0;
     if (is_burst(reading))
-        search->next = search->first;
+        begin_burst(search, head);
     return ERR_OK;
 }
 
@@ -228,7 +243,17 @@ static enum err_code read_changes(struct reading *reading)
     return code;
 }
 
-enum err_code short_lived_plan(const struct history_source *source,
+/* The estimate spares most steps of a full quota the search among all pieces. */
+static enum err_code list_unsaved(struct reading *reading, uint64_t history_bytes)
+{
+    uint64_t limit = reading->source.settings.quota_limit, bytes = reading->search->unsaved_bytes;
+    if (bytes < quota_margin(limit) || history_bytes > bytes + limit / SHORT_LIVED_KEPT_PARTS)
+        return ERR_OK;
+    reading->search->unsaved_bytes = 0;
+    return erasure_list_add_all_unused(&reading->list);
+}
+
+enum err_code short_lived_plan(const struct history_source *source, uint64_t history_bytes,
                                struct short_lived_search *search, struct erasure_plan *ret)
 {
     struct arena scratch = {0};
@@ -240,6 +265,8 @@ enum err_code short_lived_plan(const struct history_source *source,
     while (!code && !is_over(&reading))
         code = read_changes(&reading);
     code = code == ERR_NOT_FOUND ? ERR_OK : code;
+    if (!code && !erasure_list_size(&reading.list))
+        code = list_unsaved(&reading, history_bytes);
     /* A pin may have had an older file of the same name, whose pieces must stay. */
     if (!code)
         code = erasure_list_add_copies(&reading.list, false);

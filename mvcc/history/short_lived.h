@@ -6,9 +6,11 @@
  * never saved counts too.
  * A *burst* is an hour in which short-lived content of more than a quarter of the quota was deleted.
  *
- * The first sixteenth of the quota in a burst stays, as the oldest history does in a full quota
- * (proto/quota_room.h). So do files that are far smaller than the others. Both are probably no part
- * of the copy.
+ * What a burst has deleted before the copy began stays, up to a sixteenth of the quota, as the oldest
+ * history does in a full quota (proto/quota_room.h). So do files that are far smaller than the others.
+ *
+ * A refused file leaves data that was never saved. Without a burst, that goes too if the rest of the
+ * history is within this sixteenth, which would otherwise lose its protection.
  */
 #ifndef MVCC_HISTORY_SHORT_LIVED_H
 #define MVCC_HISTORY_SHORT_LIVED_H
@@ -21,17 +23,23 @@
 #define SHORT_LIVED_KEPT_PARTS 16
 #define SHORT_LIVED_STEP_PARTS 8 /* one plan frees about so much of it */
 
+struct short_lived_hour {
+    kv_time began;          /* the time of its first short-lived deletion, */
+    struct revision first;  /* and that deletion */
+    struct revision unkept; /* the first one that exceeds the sixteenth */
+    uint64_t count, bytes;  /* of those so far; they stay once the hour is a burst */
+};
+
 /* The place in the history, so that each change is read twice at most. Zeros at first. */
 struct short_lived_search {
     struct revision next;
-    kv_time began;         /* the first short-lived deletion of the current hour */
-    struct revision first; /* the first one that is not kept */
-    uint64_t count, bytes; /* of those so far; they stay once the hour is a burst */
+    struct short_lived_hour hour;
+    uint64_t unsaved_bytes; /* that it has passed; some may be erased or compacted since */
 };
 
 /* Continues search, and plans to erase the next part of a burst. ret lives in the source's arena,
  * and has no versions if there is none, or if about a second of work has found none. */
-enum err_code short_lived_plan(const struct history_source *source,
+enum err_code short_lived_plan(const struct history_source *source, uint64_t history_bytes,
                                struct short_lived_search *search,
                                struct erasure_plan *ret) MUST_USE;
 

@@ -30,7 +30,8 @@ struct change_row {
 void changes_put(struct batch *batch, struct bytes key, struct revision mod, enum change_kind kind,
                  kv_time time);
 
-/* The first change at or after from. NOT_FOUND (no text): none. */
+/* The first change at or after from. NOT_FOUND (no text): none. Below the floor, the seek passes
+ * every row that compaction has deleted and the backend still has. */
 enum err_code changes_at(const struct view *view, struct revision from, struct arena *arena,
                          struct change_row *ret, struct err *err) MUST_USE;
 

@@ -34,8 +34,8 @@ enum err_code erase_apply(struct txn *txn, const struct history_change *change,
 enum err_code erase_find_floor(const struct view *view, kv_rev *ret, struct err *err) MUST_USE;
 
 /* Runs short_lived_plan on the newest state. Any thread. */
-enum err_code store_plan_short_lived(struct store *store, struct short_lived_search *search,
-                                     struct arena *arena, struct erasure_plan *ret,
-                                     struct err *err) MUST_USE;
+enum err_code store_plan_short_lived(struct store *store, uint64_t history_bytes,
+                                     struct short_lived_search *search, struct arena *arena,
+                                     struct erasure_plan *ret, struct err *err) MUST_USE;
 
 #endif

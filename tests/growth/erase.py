@@ -71,6 +71,19 @@ def erasures(w: World, n: int) -> None:
     w.row("erase of one file, with its scrub", LINEAR, f"echo >m{SECRET}; $P erase --yes m{SECRET}", probes=False)
 
 
+@group(1000, "files in one folder, and as many older ones")
+def erasures_after_compaction(w: World, n: int) -> None:
+    """The backend still has the rows that the compaction has deleted, and a seek passes them all."""
+    w.start()
+    os.mkdir("flat")
+    for number in range(2 * n):
+        spit(f"flat/{number % 2}-{number}", text_of(number))
+    w.sh("rsync -a --exclude '1-*' flat/ m/t; r=$(cat m/.fs/revision); rsync -a flat/ m/t\n"
+         "mv m/t m/u; rm -r m/u; $P compact --data m $r")
+    w.settle()
+    w.row("erase -n of the folder", LINEAR, "$P erase -n m/u", 3)
+
+
 @group(2, "erasures in a row")
 def erasures_with_a_host(w: World, n: int) -> None:
     hosts.start(w)

@@ -16,6 +16,7 @@
 #include "proto/level.h"
 
 #define ASKED_ITEMS_MAX 10 /* shown before the question */
+#define ERASE_IT_TOO "if it has the secret, correct it, and erase that path too"
 
 static const char help[] =
     "usage: concordfs erase [--dry-run] [--yes] [OPTION..] PATH..\n"
@@ -156,7 +157,8 @@ static const char *plural(uint64_t count)
 
 static void print_item(struct erase_command *command, FILE *to, const struct erasure_item *item)
 {
-    const char *name = item->kind == ERASURE_UNSAVED  ? "(data that was written, but never saved)"
+    const char *name = item->kind == ERASURE_UNSAVED
+                           ? "(data of no version, such as refused writes)"
                        : item->kind == ERASURE_OUTPUT ? "(the output of failed commands of hosts)"
                        : item->key.size               ? path_of(command, item->key)
                                                       : "(further files)";
@@ -207,13 +209,11 @@ static void print_remarks(struct erase_command *command, const struct plan *plan
         else if (item->kind == ERASURE_SHARED)
             terminal_print_line(stderr,
                                 "concordfs erase: old versions of \"%s\" have some of the same "
-                                "data, which is NOT erased; add that path if it has the secret",
+                                "data, which is NOT erased; " ERASE_IT_TOO,
                                 path);
         else
             terminal_print_line(
-                stderr,
-                "concordfs erase: \"%s\" %s \"%s\", which is NOT erased; add that "
-                "path if it has the secret",
+                stderr, "concordfs erase: \"%s\" %s \"%s\", which is NOT erased; " ERASE_IT_TOO,
                 path, item->kind == ERASURE_MOVED ? "was moved or linked to" : "has the hard link",
                 path_of(command, item->other));
     }

@@ -9,8 +9,9 @@
 static void run(struct worker_job *job)
 {
     struct short_lived_eraser *eraser = container_of(job, struct short_lived_eraser, job);
-    eraser->code = store_plan_short_lived(eraser->common->store, &eraser->search, &eraser->arena,
-                                          &eraser->plan, &eraser->err);
+    eraser->code =
+        store_plan_short_lived(eraser->common->store, eraser->history_bytes, &eraser->search,
+                               &eraser->arena, &eraser->plan, &eraser->err);
 }
 
 static void say_erased(const struct common *common, const struct erasure_plan *plan)
@@ -18,15 +19,18 @@ static void say_erased(const struct common *common, const struct erasure_plan *p
     struct buf example = {0};
     uint64_t bytes = 0;
     size_t count = 0;
+    bool has_unsaved = false;
     for (size_t i = 0; i < plan->item_count; i++) {
         const struct erasure_item *item = &plan->items[i];
         bytes += item->bytes;
+        has_unsaved |= item->kind == ERASURE_UNSAVED;
         if (item->kind != ERASURE_FILE || !item->bytes || count++)
             continue;
         buf_append(&example, BYTES_LITERAL(", such as \""));
         history_warning_append_key(item->key, &example);
         buf_append_u8(&example, '"');
     }
+    buf_append(&example, bytes_of_text(has_unsaved ? ", and data that was never saved" : ""));
     buf_append_u8(&example, 0);
     common_say(common, LOG_LEVEL_WARNING,
                "the quota is nearly full, so %s that were written and deleted within an hour are "
@@ -81,7 +85,7 @@ static void done(struct worker_job *job)
     common_wake(common);
 }
 
-bool short_lived_eraser_try(struct short_lived_eraser *eraser)
+bool short_lived_eraser_try(struct short_lived_eraser *eraser, uint64_t history_bytes)
 {
     struct common *common = eraser->common;
     CHECK(!short_lived_eraser_is_busy(eraser));
@@ -94,6 +98,7 @@ bool short_lived_eraser_try(struct short_lived_eraser *eraser)
         return false;
     }
     eraser->in_flight = true;
+    eraser->history_bytes = history_bytes;
     eraser->job = (struct worker_job){.run = run, .done = done};
     worker_submit(common->worker, WORKER_WORK, &eraser->job);
     return true;

@@ -21,7 +21,8 @@ struct short_lived_eraser {
 
     struct worker_job job;
     bool in_flight;
-    struct short_lived_search search; /* this one and the next four belong to the job */
+    struct short_lived_search search; /* this one and the next five belong to the job */
+    uint64_t history_bytes;
     struct arena arena;
     struct erasure_plan plan;
     enum err_code code;
@@ -34,7 +35,7 @@ struct short_lived_eraser {
 
 /* For a leader that needs quota, and is not busy. Returns true if it has begun a search, and false,
  * once, after one that has found nothing. */
-bool short_lived_eraser_try(struct short_lived_eraser *eraser);
+bool short_lived_eraser_try(struct short_lived_eraser *eraser, uint64_t history_bytes);
 /* Returns true until the search has ended, and its entries are applied or may be lost. */
 bool short_lived_eraser_is_busy(const struct short_lived_eraser *eraser);
 

@@ -70,15 +70,14 @@ static bool *find_used_pieces(struct run *run)
     return is_used;
 }
 
-/* Exactly those pieces are erased that have lost their last user. */
-static void check_pieces(struct run *run, const bool *was_used)
+/* Exactly those pieces are erased that have no user. */
+static void check_pieces(struct run *run)
 {
     const bool *is_used = find_used_pieces(run);
     struct versions versions = read_versions(run->rig);
     for (size_t i = 0; i < versions.count; i++) {
         uint64_t id = piece_id_of_key(versions.items[i].key);
-        if (id && id <= run->rig->piece_id && was_used[id] && !is_used[id] &&
-            has_content(run, &versions, i))
+        if (id && id <= run->rig->piece_id && !is_used[id] && has_content(run, &versions, i))
             fail_msg("piece %llu stays without a user", (unsigned long long)id);
     }
 }
@@ -92,7 +91,6 @@ static void erase_and_check(struct run *run, const char *key)
                                   .scope = {HISTORY_TREE, bytes_of_text(key)}};
     struct kv_request request = {.kind = KV_HISTORY_QUERY, .query = &query};
     struct erasure_plan plan = {0};
-    const bool *was_used = find_used_pieces(run);
     enum err_code code = store_read(rig->member.store, &request, 0);
     assert_true(code == ERR_NOT_FOUND ||
                 (!code && erasure_plan_decode(request.history->erasure, &rig->arena, &plan)));
@@ -101,7 +99,8 @@ static void erase_and_check(struct run *run, const char *key)
     if (plan.versions.size)
         assert_ok(rig_apply(rig, erasure_of(plan.versions, plan.revision)));
     kv_request_release(&request);
-    check_pieces(run, was_used);
+    if (!code)
+        check_pieces(run);
 }
 
 static void change_file(struct run *run)
@@ -186,11 +185,28 @@ static void a_version_keeps_its_pieces_if_only_its_end_is_in_the_history(void **
     rig_free(run.rig);
 }
 
+static void a_spared_piece_goes_once_its_user_is_compacted(void **state)
+{
+    (void)state;
+    struct run run = {.rig = rig_new()};
+    kv_rev created = put_pieces(run.rig, "/d/a", 2);
+    assert_ok(move(run.rig, "/d/a", "/d/b", false));
+    assert_ok(restore_file(run.rig, "/d/a", created));
+    kv_rev replaced = put(run.rig, "/d/a", 1);
+    delete_file(run.rig, "/d/b");
+    erase_and_check(&run, "/d/b");
+    assert_ok(announce(run.rig, replaced));
+    erase_and_check(&run, "/d/a");
+    assert_int_equal(run.remark_count, 1);
+    rig_free(run.rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_erasure_takes_the_pieces_that_no_other_version_uses),
         cmocka_unit_test(a_version_keeps_its_pieces_if_only_its_end_is_in_the_history),
+        cmocka_unit_test(a_spared_piece_goes_once_its_user_is_compacted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
