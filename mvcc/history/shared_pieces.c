@@ -4,6 +4,7 @@
 
 #include "mvcc/index/changes.h"
 #include "mvcc/index/large.h"
+#include "mvcc/index/pinned.h"
 #include "mvcc/index/system.h"
 #include "proto/base/hash.h"
 #include "proto/piece_edit.h"
@@ -30,7 +31,7 @@ struct search {
     /* Of the current key: */
     struct buf heads;      /* of struct head: its versions that may use them, newest first */
     uint64_t settled_base; /* the last one, if is_settled */
-    bool is_user;
+    bool is_copy, is_user;
 };
 
 static int by_id(const void *left, const void *right)
@@ -52,10 +53,11 @@ static void spare_piece(struct search *search, uint64_t id, kv_rev revision)
 {
     const struct loaded_key *piece = find_piece(search, id);
     struct key_life *life = piece ? lives_find_at(piece, revision) : NULL;
-    if (!life)
+    bool is_of_file = life && piece->payer->key.size;
+    if (!life || (is_of_file && search->is_copy))
         return;
     life->is_spared = true;
-    search->is_user |= piece->payer->key.size > 0;
+    search->is_user |= is_of_file;
 }
 
 static void spare_extents(struct search *search, struct bytes extents, bool is_patch,
@@ -120,7 +122,6 @@ static void add_key(struct search *search, struct bytes key)
     buf_append(&search->keys, bytes_of(&seen->key, sizeof seen->key));
 }
 
-/* Of the system's keys, only the copies of pins have pieces, and their old versions cannot be read. */
 static enum err_code find_keys(struct search *search)
 {
     const struct history_source *source = search->lives->source;
@@ -131,7 +132,7 @@ static enum err_code find_keys(struct search *search)
     change_cursor_init(&changes, source->view, (struct revision){from, 0});
     while (!(code = change_cursor_next(&changes, &search->scratch, &row, source->err)) &&
            row.revision.main <= search->last + 1) {
-        if (!system_is_inside(row.key))
+        if (!system_is_inside(row.key) || pin_is_copy(row.key))
             add_key(search, row.key);
         arena_clear(&search->scratch);
     }
@@ -149,7 +150,8 @@ static bool may_use(const struct search *search, struct bytes key, const struct 
         ended <= search->lives->source->floor)
         return false;
     const struct loaded_key *loaded = lives_find(search->lives, key);
-    return !loaded || !lives_find_at(loaded, head->mod.main)->is_taken;
+    const struct key_life *life = loaded ? lives_find_at(loaded, head->mod.main) : NULL;
+    return !life || !life->is_taken;
 }
 
 static enum err_code spare_key(struct search *search, struct key_cursor *cursor, struct bytes key)
@@ -157,6 +159,7 @@ static enum err_code spare_key(struct search *search, struct key_cursor *cursor,
     enum err_code code = key_cursor_seek(cursor, key);
     buf_clear(&search->heads);
     search->settled_base = 0;
+    search->is_copy = pin_is_copy(key);
     search->is_user = false;
     for (kv_rev ended = 0; !code && bytes_equal(buf_bytes(&cursor->key), key);
          code = key_cursor_next_row(cursor)) {

@@ -12,7 +12,8 @@
 
 /* Sets is_spared of each life of the deleted pieces in which a readable version uses them whose own
  * life is not taken. Appends the keys of such versions to ret_users, as struct bytes in the arena of
- * lives, unless the pieces have no file as their payer. */
+ * lives, unless the pieces have no file as their payer. A released pin, which only open files
+ * still read, spares only such pieces. */
 enum err_code shared_pieces_spare(struct lives *lives, struct loaded_key *const *pieces,
                                   size_t count, struct buf *ret_users) MUST_USE;
 

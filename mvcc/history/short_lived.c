@@ -178,15 +178,13 @@ static enum err_code list_deletion(struct reading *reading, const struct change_
                                   : list_file(reading, row->key, row->revision.main - 1);
 }
 
-/* Goes back to the first deletion that is not kept. A copy is written before any of it is deleted,
- * so what has followed the birth of head is probably a part of it. */
-static void begin_burst(struct short_lived_search *search, const struct head *head)
+/* Returns the first deletion of a burst that is not kept. A copy is written before any of it is
+ * deleted, so the deletions after the last write are probably all its own. */
+static struct revision start_of_burst(const struct short_lived_hour *hour)
 {
-    struct revision born = {head->create_revision, 0};
-    const struct short_lived_hour *hour = &search->hour;
-    search->next = revision_compare(born, hour->first) < 0    ? hour->first
-                   : revision_compare(born, hour->unkept) < 0 ? born
-                                                              : hour->unkept;
+    if (revision_compare(hour->written, hour->first) < 0)
+        return hour->first;
+    return revision_compare(hour->written, hour->unkept) < 0 ? hour->written : hour->unkept;
 }
 
 /* Counts a short-lived deletion, or lists it if its hour is known to be a burst. Erased versions
@@ -202,11 +200,13 @@ static enum err_code take_deletion(struct reading *reading, const struct change_
         return list_deletion(reading, row, head);
     if (hour->bytes <= reading->source.settings.quota_limit / SHORT_LIVED_KEPT_PARTS)
         hour->unkept = row->revision;
+    if (revision_compare(hour->written, head->mod) < 0)
+        hour->written = head->mod;
     hour->count++;
     hour->bytes += head->size;
     search->unsaved_bytes += piece_is_key(row->key) && !head->is_erased ? head->size : 0;
     if (is_burst(reading))
-        begin_burst(search, head);
+        search->next = start_of_burst(hour);
     return ERR_OK;
 }
 

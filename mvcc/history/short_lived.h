@@ -6,7 +6,7 @@
  * never saved counts too.
  * A *burst* is an hour in which short-lived content of more than a quarter of the quota was deleted.
  *
- * What a burst has deleted before the copy began stays, up to a sixteenth of the quota, as the oldest
+ * What a burst has deleted before the copy was written stays, up to a sixteenth of the quota, as the oldest
  * history does in a full quota (proto/quota_room.h). So do files that are far smaller than the others.
  *
  * A refused file leaves data that was never saved. Without a burst, that goes too if the rest of the
@@ -24,10 +24,11 @@
 #define SHORT_LIVED_STEP_PARTS 8 /* one plan frees about so much of it */
 
 struct short_lived_hour {
-    kv_time began;          /* the time of its first short-lived deletion, */
-    struct revision first;  /* and that deletion */
-    struct revision unkept; /* the first one that exceeds the sixteenth */
-    uint64_t count, bytes;  /* of those so far; they stay once the hour is a burst */
+    kv_time began;           /* the time of its first short-lived deletion, */
+    struct revision first;   /* and that deletion */
+    struct revision unkept;  /* the first one that exceeds the sixteenth */
+    struct revision written; /* the newest version that they have deleted */
+    uint64_t count, bytes;   /* of those so far; they stay once the hour is a burst */
 };
 
 /* The place in the history, so that each change is read twice at most. Zeros at first. */

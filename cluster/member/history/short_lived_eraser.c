@@ -16,7 +16,7 @@ static void run(struct worker_job *job)
 
 static void say_erased(const struct common *common, const struct erasure_plan *plan)
 {
-    struct buf example = {0};
+    struct buf example = {0}, what = {0};
     uint64_t bytes = 0;
     size_t count = 0;
     bool has_unsaved = false;
@@ -30,12 +30,16 @@ static void say_erased(const struct common *common, const struct erasure_plan *p
         history_warning_append_key(item->key, &example);
         buf_append_u8(&example, '"');
     }
-    buf_append(&example, bytes_of_text(has_unsaved ? ", and data that was never saved" : ""));
-    buf_append_u8(&example, 0);
+    if (count)
+        buf_append_format(&what, "%zu file%s%.*s", count, count == 1 ? "" : "s", (int)example.size,
+                          (const char *)example.data);
+    if (has_unsaved || !count)
+        buf_append_format(&what, "%sdata that was never saved", count ? ", and " : "");
     common_say(common, LOG_LEVEL_WARNING,
                "the quota is nearly full, so %s that were written and deleted within an hour are "
-               "erased instead of older history: %zu file%s%s",
-               readable_size(bytes).text, count, count == 1 ? "" : "s", (const char *)example.data);
+               "erased instead of older history: %.*s",
+               readable_size(bytes).text, (int)what.size, (const char *)what.data);
+    buf_release(&what);
     buf_release(&example);
 }
 
