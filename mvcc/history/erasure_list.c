@@ -245,27 +245,53 @@ static enum err_code add_copies_of_pin(struct erasure_list *list, struct key_cur
     return code;
 }
 
+/* Moves into the copies of the pin after *marker, which is NULL at first, and again at the end. */
+static enum err_code next_pin(struct key_cursor *cursor, struct loaded_key **marker,
+                              struct arena *arena)
+{
+    arena_clear(arena); /* "0" is the character after "/" */
+    enum err_code code =
+        key_cursor_seek(cursor, *marker ? name_joined(arena, (*marker)->key, BYTES_LITERAL("0"))
+                                        : BYTES_LITERAL(PIN_DATA_PREFIX));
+    while (!code && pin_is_copy(buf_bytes(&cursor->key)))
+        if (!(code = key_cursor_load(cursor, marker)) && (*marker)->key.size == PIN_SPACE_SIZE - 1)
+            return ERR_OK;
+    *marker = NULL;
+    return code;
+}
+
 /* The copies of a pin that still exists are current, and so are not added. Its marker tells that
  * without reading them. */
 enum err_code erasure_list_add_copies(struct erasure_list *list, bool with_pieces)
 {
     struct key_cursor cursor = {.lives = &list->lives};
+    struct loaded_key *marker = NULL;
     struct arena arena = {0};
+    enum err_code code = ERR_OK;
     if (!list->intervals.size)
         return ERR_OK;
     sort_intervals(&list->intervals);
-    enum err_code code = key_cursor_seek(&cursor, BYTES_LITERAL(PIN_DATA_PREFIX));
-    while (!code && pin_is_copy(buf_bytes(&cursor.key))) {
-        struct loaded_key *marker;
-        arena_clear(&arena);
-        if ((code = key_cursor_load(&cursor, &marker)) || marker->key.size != PIN_SPACE_SIZE - 1)
-            continue;
+    while (!code && !(code = next_pin(&cursor, &marker, &arena)) && marker)
         if (marker->count && !lives_have_current(marker))
             code = add_copies_of_pin(list, &cursor,
                                      name_joined(&arena, marker->key, BYTES_LITERAL("/")),
                                      with_pieces, &arena);
-        if (!code) /* "0" is the character after "/" */
-            code = key_cursor_seek(&cursor, name_joined(&arena, marker->key, BYTES_LITERAL("0")));
+    arena_release(&arena);
+    key_cursor_release(&cursor);
+    return code;
+}
+
+enum err_code erasure_list_find_copy(struct erasure_list *list, struct key_interval interval,
+                                     bool *ret)
+{
+    struct key_cursor cursor = {.lives = &list->lives};
+    struct loaded_key *marker = NULL;
+    struct arena arena = {0};
+    enum err_code code = ERR_OK;
+    while (!code && !*ret && !(code = next_pin(&cursor, &marker, &arena)) && marker) {
+        struct bytes space = name_joined(&arena, marker->key, BYTES_LITERAL("/"));
+        code = key_cursor_seek(&cursor, name_joined(&arena, space, interval.first));
+        *ret = !code && key_cursor_is_before(&cursor, name_joined(&arena, space, interval.end));
     }
     arena_release(&arena);
     key_cursor_release(&cursor);

@@ -36,6 +36,9 @@ enum err_code erasure_list_add_all_unused(struct erasure_list *list) MUST_USE;
 void erasure_list_cover(struct erasure_list *list, struct key_interval interval);
 /* Adds what released pins have of those keys. */
 enum err_code erasure_list_add_copies(struct erasure_list *list, bool with_pieces) MUST_USE;
+/* Sets *ret, unless it is set already, if a pin has a key of interval, or had one until its release. */
+enum err_code erasure_list_find_copy(struct erasure_list *list, struct key_interval interval,
+                                     bool *ret) MUST_USE;
 /* Adds an item about content that stays. It copies the keys. */
 void erasure_list_remark(struct erasure_list *list, enum erasure_kind kind, struct bytes key,
                          struct bytes other);

@@ -364,10 +364,15 @@ static enum err_code take_path(struct search *search, struct bytes path)
                        KV_SYSTEM_PREFIX);
     if (parent.kind != HISTORY_EVERYTHING && is_in_paths(search, parent.key))
         return ERR_OK;
-    erasure_list_cover(&search->list, key_interval_of(search->arena, path));
-    erasure_list_cover(&search->list, interval_below(search->arena, path));
+    const struct key_interval intervals[] = {key_interval_of(search->arena, path),
+                                             interval_below(search->arena, path)};
     enum err_code code = take_tree(search, path, 0);
-    if (code || before != search->list.lives.taken_count || !path.size)
+    bool has_history = before != search->list.lives.taken_count || !path.size;
+    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++) {
+        erasure_list_cover(&search->list, intervals[i]);
+        code = erasure_list_find_copy(&search->list, intervals[i], &has_history);
+    }
+    if (code || has_history)
         return code;
     return err_set(search->source.err, ERR_NOT_FOUND, "\"%.*s\" has no history", (int)path.size,
                    (const char *)path.data);

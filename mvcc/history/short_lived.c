@@ -165,13 +165,16 @@ static bool is_burst(const struct reading *reading)
            reading->source.settings.quota_limit / SHORT_LIVED_BURST_PARTS;
 }
 
+/* Returns true if the file of head is too small to be taken for a part of the copy. */
+static bool is_small(const struct short_lived_hour *hour, const struct head *head)
+{
+    return head->size < hour->bytes / hour->count / SPARED_PARTS && head->size < SPARED_BYTES_MAX;
+}
+
 static enum err_code list_deletion(struct reading *reading, const struct change_row *row,
                                    const struct head *head)
 {
-    const struct short_lived_hour *hour = &reading->search->hour;
-    bool is_spared =
-        head->size < hour->bytes / hour->count / SPARED_PARTS && head->size < SPARED_BYTES_MAX;
-    if (is_spared || head->is_erased)
+    if (is_small(&reading->search->hour, head) || head->is_erased)
         return ERR_OK;
     reading->listed_bytes += head->size;
     return piece_is_key(row->key) ? list_piece(reading, row->key)
@@ -200,10 +203,10 @@ static enum err_code take_deletion(struct reading *reading, const struct change_
         return list_deletion(reading, row, head);
     if (hour->bytes <= reading->source.settings.quota_limit / SHORT_LIVED_KEPT_PARTS)
         hour->unkept = row->revision;
-    if (revision_compare(hour->written, head->mod) < 0)
-        hour->written = head->mod;
     hour->count++;
     hour->bytes += head->size;
+    if (!is_small(hour, head) && revision_compare(hour->written, head->mod) < 0)
+        hour->written = head->mod;
     search->unsaved_bytes += piece_is_key(row->key) && !head->is_erased ? head->size : 0;
     if (is_burst(reading))
         search->next = start_of_burst(hour);

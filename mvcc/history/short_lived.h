@@ -27,7 +27,7 @@ struct short_lived_hour {
     kv_time began;           /* the time of its first short-lived deletion, */
     struct revision first;   /* and that deletion */
     struct revision unkept;  /* the first one that exceeds the sixteenth */
-    struct revision written; /* the newest version that they have deleted */
+    struct revision written; /* the newest deleted version that is not small */
     uint64_t count, bytes;   /* of those so far; they stay once the hour is a burst */
 };
 
