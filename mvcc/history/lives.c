@@ -214,7 +214,7 @@ static enum err_code read_versions(struct key_cursor *cursor, struct loaded_key 
         struct key_life life = {
             .key = key, .first = head.create_revision, .last = ended ? ended - 1 : source->newest};
         if (!head.is_tombstone && (!ended || ended > source->floor)) {
-            if (newer.is_tombstone || newer.create_revision != head.create_revision)
+            if (!found.size || newer.is_tombstone || newer.create_revision != head.create_revision)
                 buf_append(&found, bytes_of(&life, sizeof life));
             ((struct key_life *)(void *)(found.data + found.size))[-1].count++;
             buf_append(&versions, bytes_of(&version, sizeof version));
