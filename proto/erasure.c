@@ -121,3 +121,8 @@ bool erasure_plan_decode(struct bytes from, struct arena *arena, struct erasure_
     }
     return !cursor.failed;
 }
+
+bool erased_is_cause(enum err_code code, const struct err *err)
+{
+    return code == ERR_COMPACTED && strstr(err->text, ERASURE_ERROR_WORDS);
+}

@@ -16,6 +16,8 @@
 /* Whatever needs erased content fails with COMPACTED, which mounts and etcd's clients handle. The
  * error's text then has these words, and that of a compaction does not. */
 #define ERASURE_ERROR_WORDS "was erased"
+/* Returns true if a request has failed because it needs erased content. */
+bool erased_is_cause(enum err_code code, const struct err *err);
 
 /* ---- lists of versions ---- */
 

@@ -10,9 +10,9 @@
 #include <time.h>
 
 #include "cluster/command/file_locks.h"
-#include "cluster/command/history/erased.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/rand.h"
+#include "proto/erasure.h"
 #include "proto/pieces.h"
 
 #define ROUNDS 3

@@ -1,7 +1,7 @@
 #include "cluster/command/scrub_output.h"
 
-#include "cluster/command/history/erased.h"
 #include "cluster/fleet/fleet_txn.h"
+#include "proto/erasure.h"
 #include "proto/hook_output.h"
 #include "proto/rollout.h"
 

@@ -2,12 +2,6 @@
 
 #include "cluster/command/history/describe.h"
 #include "cluster/command/revision_argument.h"
-#include "proto/erasure.h"
-
-bool erased_is_cause(enum err_code code, const struct err *err)
-{
-    return code == ERR_COMPACTED && strstr(err->text, ERASURE_ERROR_WORDS);
-}
 
 const struct history_state *erased_version_of(const struct file_change *change)
 {

@@ -7,9 +7,8 @@
 #define CLUSTER_COMMAND_HISTORY_ERASED_H
 
 #include "cluster/command/history/change_log.h"
+#include "proto/erasure.h"
 
-/* Returns true if a request has failed because it needs erased content. */
-bool erased_is_cause(enum err_code code, const struct err *err);
 /* Returns the version that change has made or deleted if that is erased, and otherwise NULL. */
 const struct history_state *erased_version_of(const struct file_change *change);
 /* Returns true if reverting one of changes needs erased content. */
