@@ -372,15 +372,28 @@ static pthread_mutex_t gate_mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t gate_changed = PTHREAD_COND_INITIALIZER;
 static bool gate_is_open;
 static unsigned gate_waiting, names_asked;
+static struct buf lookup_threads; /* of pthread_t */
 
+/* Keeps the thread of a look-up for gate_set. From its start to its end it opens and closes
+ * descriptors, which later tests count or predict. */
+int pthread_detach(pthread_t thread)
+{
+    buf_append(&lookup_threads, bytes_of(&thread, sizeof(thread)));
+    return 0;
+}
+
+/* Opening it waits for the end of all look-ups. */
 static inline void gate_set(bool is_open)
 {
     pthread_mutex_lock(&gate_mutex);
     gate_is_open = is_open;
     pthread_cond_broadcast(&gate_changed);
-    while (is_open && gate_waiting)
-        pthread_cond_wait(&gate_changed, &gate_mutex);
     pthread_mutex_unlock(&gate_mutex);
+    if (!is_open)
+        return;
+    for (size_t i = 0; i < lookup_threads.size / sizeof(pthread_t); i++)
+        assert_int_equal(pthread_join(((pthread_t *)(void *)lookup_threads.data)[i], NULL), 0);
+    buf_release(&lookup_threads);
 }
 
 /* Until so many look-ups wait. */
@@ -392,37 +405,16 @@ static inline void gate_await(unsigned count)
     pthread_mutex_unlock(&gate_mutex);
 }
 
-static inline void gate_on_thread_end(void *unused)
-{
-    (void)unused;
-    pthread_mutex_lock(&gate_mutex);
-    gate_waiting--;
-    pthread_cond_broadcast(&gate_changed);
-    pthread_mutex_unlock(&gate_mutex);
-}
-
-/* A look-up counts as waiting until its thread ends. Until then it holds descriptors, and later
- * tests count them. */
-static inline void gate_count_thread(void)
-{
-    static pthread_key_t key;
-    static bool has_key;
-    if (!has_key)
-        has_key = pthread_key_create(&key, gate_on_thread_end) == 0;
-    if (!has_key || pthread_setspecific(key, &key) != 0)
-        abort();
-    gate_waiting++;
-}
-
 static inline void gate_pass(const char *node)
 {
     pthread_mutex_lock(&gate_mutex);
     names_asked++;
     if (strncmp(node, "gate.", 5) == 0) {
-        gate_count_thread();
+        gate_waiting++;
         pthread_cond_broadcast(&gate_changed);
         while (!gate_is_open)
             pthread_cond_wait(&gate_changed, &gate_mutex);
+        gate_waiting--;
     }
     pthread_mutex_unlock(&gate_mutex);
 }
