@@ -2,6 +2,12 @@
 
 #include "proto/base/check.h"
 
+int revision_compare_items(const void *left, const void *right)
+{
+    kv_rev a = *(const kv_rev *)left, b = *(const kv_rev *)right;
+    return (a > b) - (a < b);
+}
+
 void revision_set_encode(const kv_rev *revisions, size_t count, struct buf *ret)
 {
     kv_rev last = 0;

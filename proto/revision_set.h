@@ -14,6 +14,8 @@ struct revision_run {
     kv_rev first, last;
 };
 
+/* Orders kv_rev for qsort. */
+int revision_compare_items(const void *left, const void *right);
 /* Appends the encoding of count revisions, which are positive and strictly ascending. */
 void revision_set_encode(const kv_rev *revisions, size_t count, struct buf *ret);
 /* Replaces *run, which is zeroed at first, by the next run. Returns false at the end, and for

@@ -15,8 +15,18 @@
 
 /* The first byte of every row. */
 enum column {
-    COLUMN_NAMES = 'd', COLUMN_HEAD = 'h', COLUMN_KEY = 'k', COLUMN_LEASE = 'l', COLUMN_META = 'm',
-    COLUMN_LINK = 'n', COLUMN_PINNED = 'o', COLUMN_PIECE = 'p', COLUMN_REVISION = 'r', COLUMN_SESSION = 's', COLUMN_VALUE = 'v',
+    COLUMN_NAMES = 'd',
+    COLUMN_HEAD = 'h',
+    COLUMN_KEY = 'k',
+    COLUMN_LEASE = 'l',
+    COLUMN_META = 'm',
+    COLUMN_LINK = 'n',
+    COLUMN_PINNED = 'o',
+    COLUMN_PIECE = 'p',
+    COLUMN_REVISION = 'r',
+    COLUMN_SESSION = 's',
+    COLUMN_VALUE = 'v',
+    COLUMN_PIECE_CHANGE = 'x',
 };
 
 struct batch;

@@ -5,6 +5,7 @@
 #include "mvcc/history/shared_pieces.h"
 #include "mvcc/index/large.h"
 #include "mvcc/index/names_internal.h"
+#include "mvcc/index/piece_changes.h"
 #include "mvcc/index/pinned.h"
 #include "proto/base/limits.h"
 #include "proto/piece_edit.h"
@@ -125,10 +126,21 @@ static enum err_code mark_pieces(struct erasure_list *list, const struct life_ve
 }
 
 /* The first file that uses a piece puts it again without its lease. */
-void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piece)
+enum err_code erasure_list_add_unsaved(struct erasure_list *list, struct bytes key)
 {
-    if (piece->count == 1 && piece->lives[0].versions[0].has_lease && !lives_have_current(piece))
-        want_piece(list, piece, &list->unsaved);
+    struct loaded_key *piece;
+    if (!piece_is_key(key))
+        return ERR_OK;
+    enum err_code code = lives_load(&list->lives, key, &piece);
+    for (size_t i = 0; !code && i < piece->count; i++)
+        if (piece->lives[i].versions[0].has_lease && !life_is_current(&piece->lives[i]))
+            want_piece(list, piece, &list->unsaved);
+    return code;
+}
+
+static enum err_code add_unsaved(void *list, struct bytes key)
+{
+    return erasure_list_add_unsaved(list, key);
 }
 
 /* A piece that an erasure has spared loses its last user if the floor passes that, but not the piece. */
@@ -139,8 +151,8 @@ static bool may_be_orphan(const struct history_source *source, const struct head
            deleted <= source->erased_floor;
 }
 
-/* Loads only the pieces that may have no user, which are few. */
-enum err_code erasure_list_add_all_unused(struct erasure_list *list)
+/* Reads the heads of all pieces, and loads only those that may have no user. */
+static enum err_code search_all_pieces(struct erasure_list *list)
 {
     struct key_cursor cursor = {.lives = &list->lives};
     struct loaded_key *piece;
@@ -157,6 +169,20 @@ enum err_code erasure_list_add_all_unused(struct erasure_list *list)
     }
     key_cursor_release(&cursor);
     return code;
+}
+
+enum err_code erasure_list_add_all_unused(struct erasure_list *list)
+{
+    const struct history_source *source = list->lives.source;
+    kv_rev first = source->floor ? source->floor + 1 : 2, start; /* revision 1 is the empty store */
+    enum err_code code = piece_changes_find_start(source->view, &start, source->err);
+    if (code)
+        return code;
+    bool may_have_orphans = source->floor && source->erased_floor > source->floor;
+    return start > first || may_have_orphans
+               ? search_all_pieces(list)
+               : piece_changes_visit(source->view, first, source->newest, add_unsaved, list,
+                                     source->err);
 }
 
 /* ---- versions ---- */

@@ -28,9 +28,9 @@ enum err_code erasure_list_add_life(struct erasure_list *list,
 /* Adds a version of a rollout's record, or of the note, which has the output of a command. */
 void erasure_list_add_output(struct erasure_list *list, const struct loaded_key *key,
                              const struct life_version *version);
-/* Adds a piece if it is deleted, and no file has ever used it. */
-void erasure_list_add_unsaved(struct erasure_list *list, struct loaded_key *piece);
-/* Adds all deleted pieces that no version with content uses. It reads the heads of all pieces. */
+/* Adds key if it is a piece that was deleted before a file has used it. */
+enum err_code erasure_list_add_unsaved(struct erasure_list *list, struct bytes key) MUST_USE;
+/* Adds all deleted pieces that no version with content uses. */
 enum err_code erasure_list_add_all_unused(struct erasure_list *list) MUST_USE;
 /* Notes keys of the files, for the next call. Two intervals are equal, or do not overlap. */
 void erasure_list_cover(struct erasure_list *list, struct key_interval interval);

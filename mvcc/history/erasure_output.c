@@ -4,6 +4,7 @@
 
 #include "mvcc/history/query.h"
 #include "proto/hook_output.h"
+#include "proto/revision_set.h"
 #include "proto/rollout.h"
 
 struct search {
@@ -73,12 +74,6 @@ static enum err_code add_note(struct search *search, kv_rev revision)
     return code;
 }
 
-static int by_revision(const void *left, const void *right)
-{
-    kv_rev a = *(const kv_rev *)left, b = *(const kv_rev *)right;
-    return (a > b) - (a < b);
-}
-
 /* Of the compacted revisions, only one can still have its note. Seeking the others would pass all
  * deleted rows each time. */
 static enum err_code add_notes(struct search *search)
@@ -92,7 +87,7 @@ static enum err_code add_notes(struct search *search)
     kv_rev from = code ? source->floor + 1 : oldest.mod.main;
     code = code == ERR_NOT_FOUND ? ERR_OK : code;
     if (count)
-        qsort(revisions, count, sizeof *revisions, by_revision);
+        qsort(revisions, count, sizeof *revisions, revision_compare_items);
     for (size_t i = 0; i < count && !code; i++)
         if (revisions[i] >= from && (!i || revisions[i] != revisions[i - 1]))
             code = add_note(search, revisions[i]);

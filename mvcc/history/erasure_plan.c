@@ -3,24 +3,16 @@
  * were deleted under a folder's earlier name are found. */
 #include "mvcc/history/erasure_plan.h"
 
-#include <stdlib.h>
-
 #include "mvcc/history/erasure_list.h"
 #include "mvcc/history/erasure_output.h"
 #include "mvcc/history/lost_links.h"
+#include "mvcc/history/named_copies.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/history/plan.h"
 #include "mvcc/history/successor.h"
 #include "mvcc/index/link_rows.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/system.h"
-#include "proto/temp_name.h"
-
-/* A name whose backup, swap and temporary files count up to a revision. */
-struct original {
-    struct bytes key;
-    kv_rev until;
-};
 
 struct search {
     struct erasure_list list;
@@ -54,11 +46,10 @@ static struct key_interval interval_below(struct arena *arena, struct bytes key)
 
 /* ---- taking lives ---- */
 
-static enum err_code load_name(struct search *search, struct bytes name, enum kv_life kind,
-                               struct loaded_key **ret)
+static struct bytes stored_key(struct search *search, struct bytes name, enum kv_life kind)
 {
     enum key_part part = kind == KV_LIFE_DIRECTORY ? PART_DIRECTORY : PART_VALUE;
-    return lives_load(&search->list.lives, part_key(part, name, search->source.arena), ret);
+    return part_key(part, name, search->source.arena);
 }
 
 static enum err_code find_successor(struct search *search, const struct key_life *life,
@@ -88,7 +79,7 @@ static enum err_code find_destination(struct search *search, const struct key_li
         return code;
     code = find_successor(search, life, &moved);
     if (code || !moved.successor_revision || is_in_paths(search, moved.successor) ||
-        (code = load_name(search, moved.successor, kind, &key)))
+        (code = lives_load(&search->list.lives, stored_key(search, moved.successor, kind), &key)))
         return code;
     struct key_life *last = lives_find_at(key, moved.successor_revision);
     *ret = moved.successor;
@@ -154,79 +145,17 @@ static enum err_code take_tree(struct search *search, struct bytes name, kv_rev 
 
 /* ---- backup, swap and temporary files ---- */
 
-/* The swap or temporary file of a hidden file gets no second dot. ".env.production" is neither. */
-static bool is_named_after(struct bytes name, struct bytes file)
+static enum err_code take_copy(void *context, struct loaded_key *key, kv_rev until)
 {
-    struct bytes original = temp_name_original(name);
-    bool is_hidden = file.size && file.data[0] == '.' && bytes_starts_with(name, file) &&
-                     (temp_name_is_swap(name) || name.size == file.size + strlen(".XXXXXX"));
-    return original.size && (bytes_equal(original, file) ||
-                             (is_hidden && bytes_equal(original, bytes_skip(file, 1))));
-}
-
-/* Of the keys that still exist, only those with a certain name count: ".app.yaml" is no copy of
- * "app". */
-static enum err_code take_copy(struct search *search, struct loaded_key *key, kv_rev until)
-{
-    struct bytes name = kv_lookup_of(key->key).name;
+    struct search *search = context;
+    arena_clear(search->source.arena);
     if (!lives_have_current(key))
         return take_deleted(search, key, until);
-    if (!bytes_starts_with(name, temp_name_original(name)) && !temp_name_is_swap(name) &&
-        !temp_name_is_backup(name))
+    if (!named_copy_is_certain(key->key))
         return ERR_OK;
     if (key->lives[key->count - 1].first <= until && !is_in_paths(search, key->key))
         erasure_list_remark(&search->list, ERASURE_COPY, key->key, BYTES_EMPTY);
     return take_deleted(search, key, until);
-}
-
-static enum err_code take_copies_with(struct search *search, struct key_cursor *cursor,
-                                      const struct kv_lookup *file, struct bytes prefix,
-                                      kv_rev until)
-{
-    enum err_code code = ERR_OK;
-    while (!code && bytes_starts_with(buf_bytes(&cursor->key), prefix)) {
-        struct bytes key = buf_bytes(&cursor->key), name = bytes_skip(key, file->directory.size);
-        const uint8_t *slash = memchr(name.data, '/', name.size);
-        struct loaded_key *loaded;
-        arena_clear(search->source.arena);
-        key.size = slash ? (size_t)(slash - key.data) : key.size;
-        if (slash || !is_named_after(name, file->name))
-            code = key_cursor_seek(cursor, with_suffix(search->source.arena, key, slash ? '0' : 0));
-        else if (!(code = key_cursor_load(cursor, &loaded)))
-            code = take_copy(search, loaded, until);
-    }
-    return code;
-}
-
-/* A seek passes all rows that a compaction has just deleted there, such as the temporary names of a
- * whole folder. So one cursor serves the sorted names, until it may have passed a copy of the next. */
-static enum err_code take_copies_of_form(struct search *search, const struct original *originals,
-                                         size_t count, const char *before, const char *after)
-{
-    struct key_cursor cursor = {.lives = &search->list.lives};
-    struct buf prefix = {0}, empty_from = {0}; /* no key is between that and the cursor */
-    enum err_code code = ERR_OK;
-    for (size_t i = 0; i < count && !code; i++) {
-        struct kv_lookup file = kv_lookup_of(originals[i].key);
-        buf_assign(&prefix, file.directory);
-        buf_append(&prefix, bytes_of_text(before));
-        buf_append(&prefix, file.name);
-        buf_append(&prefix, bytes_of_text(after));
-        struct bytes from = buf_bytes(&prefix);
-        if (!empty_from.size || bytes_compare(from, buf_bytes(&empty_from)) < 0 ||
-            key_cursor_is_before(&cursor, from)) {
-            code = key_cursor_seek_anywhere(&cursor, from);
-            buf_assign(&empty_from, from);
-        }
-        if (!code && bytes_starts_with(buf_bytes(&cursor.key), from)) {
-            code = take_copies_with(search, &cursor, &file, from, originals[i].until);
-            buf_clear(&empty_from);
-        }
-    }
-    key_cursor_release(&cursor);
-    buf_release(&prefix);
-    buf_release(&empty_from);
-    return code;
 }
 
 static void note_original(struct search *search, struct bytes key, kv_rev until)
@@ -236,23 +165,11 @@ static void note_original(struct search *search, struct bytes key, kv_rev until)
         buf_append(&search->originals, bytes_of(&original, sizeof original));
 }
 
-static int by_key(const void *left, const void *right)
-{
-    return bytes_compare(((const struct original *)left)->key,
-                         ((const struct original *)right)->key);
-}
-
-/* Every name that temp_name_original reduces to another one begins in one of these ways. */
 static enum err_code take_copies(struct search *search)
 {
-    static const char *const forms[][2] = {{"", "~"}, {"", "."}, {"", "-"}, {".", "."}, {"#", "#"}};
-    struct original *originals = (void *)search->originals.data;
-    size_t count = search->originals.size / sizeof *originals;
-    enum err_code code = ERR_OK;
-    if (count)
-        qsort(originals, count, sizeof *originals, by_key);
-    for (size_t i = 0; i < ARRAY_COUNT(forms) && !code; i++)
-        code = take_copies_of_form(search, originals, count, forms[i][0], forms[i][1]);
+    enum err_code code = named_copies_visit(&search->list.lives, (void *)search->originals.data,
+                                            search->originals.size / sizeof(struct original),
+                                            (struct copy_visitor){take_copy, search});
     buf_clear(&search->originals);
     return code;
 }
@@ -268,11 +185,9 @@ static enum err_code take_predecessor(struct search *search, const struct key_li
     (void)life_name(life, &kind);
     enum err_code code = life_find_previous_name(&search->source, life, &previous);
     if (code || !previous.size || is_in_paths(search, previous) ||
-        (code = load_name(search, previous, kind, &key)))
+        (code = lives_take_ended(&search->list.lives, stored_key(search, previous, kind), until,
+                                 &key)))
         return code;
-    struct key_life *before = lives_find_at(key, until);
-    if (before && !life_is_current(before))
-        lives_take(&search->list.lives, before);
     if (kind == KV_LIFE_DIRECTORY)
         return take_tree(search, previous, until);
     note_original(search, previous, until);

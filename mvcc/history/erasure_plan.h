@@ -12,9 +12,9 @@
  * from the paths, so its cost does not depend on the history of other files.
  *
  * A file that was moved or linked out of the paths keeps its content there, and gets a remark. So
- * does one whose old versions share pieces with the files; shared_pieces.h has the cost of that.
- * Pieces that no version uses belong to no path, and are always taken; finding them reads the heads
- * of all pieces. erasure_output.h adds what failed commands have printed.
+ * does one whose old versions share pieces with the files (shared_pieces.h). Pieces that no version
+ * uses belong to no path, and are always taken. erasure_output.h adds what failed commands have
+ * printed.
  */
 #ifndef MVCC_HISTORY_ERASURE_PLAN_H
 #define MVCC_HISTORY_ERASURE_PLAN_H

@@ -68,6 +68,16 @@ void lives_take(struct lives *lives, struct key_life *life)
     lives->taken_count++;
 }
 
+enum err_code lives_take_ended(struct lives *lives, struct bytes key, kv_rev revision,
+                               struct loaded_key **ret)
+{
+    enum err_code code = lives_load(lives, key, ret);
+    struct key_life *life = code ? NULL : lives_find_at(*ret, revision);
+    if (life && !life_is_current(life))
+        lives_take(lives, life);
+    return code;
+}
+
 struct key_life *lives_next_taken(struct lives *lives)
 {
     struct key_life *life = lives->queue;
@@ -91,11 +101,11 @@ static enum err_code may_rename(const struct history_source *source, kv_rev revi
 {
     struct history_point point = {.revision = revision};
     struct change_row row;
-    enum err_code code = changes_at(source->view, (struct revision){revision, TXN_OPS_MAX},
-                                    source->arena, &row, source->err);
-    *ret = code || row.revision.main != revision;
-    if (*ret)
-        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    enum err_code code =
+        history_read_change(source, (struct revision){revision, TXN_OPS_MAX}, &row);
+    *ret = code == ERR_NOT_FOUND;
+    if (code)
+        return *ret ? ERR_OK : code;
     code = history_read_note(source, &point);
     *ret = point.note.size > 0;
     return code;
@@ -108,7 +118,7 @@ static enum err_code find_other_name(const struct history_source *source,
     enum kv_life kind;
     struct bytes name = life_name(life, &kind);
     kv_rev revision = own_at > other_at ? own_at : other_at;
-    bool may_have = life->first <= life->last && revision > source->floor;
+    bool may_have = life->first <= life->last;
     enum err_code code = may_have ? may_rename(source, revision, &may_have) : ERR_OK;
     *ret = BYTES_EMPTY;
     return code || !may_have ? code

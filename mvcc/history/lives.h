@@ -55,6 +55,9 @@ struct key_life *lives_find_at(const struct loaded_key *key, kv_rev revision);
 
 /* Marks life as taken and queues it, unless it is taken already. */
 void lives_take(struct lives *lives, struct key_life *life);
+/* Loads key, and takes the life that it had at revision, if that has ended. */
+enum err_code lives_take_ended(struct lives *lives, struct bytes key, kv_rev revision,
+                               struct loaded_key **ret) MUST_USE;
 /* Removes the first life from the queue, and returns it; NULL if there is none. */
 struct key_life *lives_next_taken(struct lives *lives);
 

@@ -4,10 +4,14 @@
 
 #include "mvcc/index/changes.h"
 #include "mvcc/index/large.h"
+#include "mvcc/index/piece_changes.h"
 #include "mvcc/index/pinned.h"
 #include "mvcc/index/system.h"
 #include "proto/base/hash.h"
 #include "proto/piece_edit.h"
+#include "proto/revision_set.h"
+
+#define NEAR_REVISIONS 16 /* reading so many costs about as much as a seek */
 
 struct deleted_piece {
     uint64_t id;
@@ -24,6 +28,7 @@ struct search {
     struct deleted_piece *pieces; /* by id */
     size_t count;
     kv_rev first, last; /* the revisions at which any of them exists */
+    struct buf deletions; /* of kv_rev */
     struct hash_table seen;
     struct buf keys; /* of struct bytes: those in seen */
     struct arena arena, scratch;
@@ -110,34 +115,65 @@ static enum err_code spare_version(struct search *search, const struct head *hea
 
 /* ---- the keys that have changed ---- */
 
-static void add_key(struct search *search, struct bytes key)
+static enum err_code add_key(void *context, struct bytes key)
 {
+    struct search *search = context;
+    if (system_is_inside(key) && !pin_is_copy(key))
+        return ERR_OK;
     uint64_t hash = hash_bytes(0, key);
     HASH_TABLE_FOR_HASH(link, &search->seen, hash)
         if (bytes_equal(container_of(link, struct seen_key, link)->key, key))
-            return;
+            return ERR_OK;
     struct seen_key *seen = ARENA_NEW(&search->arena, struct seen_key);
     seen->key = arena_copy(&search->arena, key);
     hash_table_insert(&search->seen, &seen->link, hash);
     buf_append(&search->keys, bytes_of(&seen->key, sizeof seen->key));
+    return ERR_OK;
+}
+
+static enum err_code add_changed_keys(struct search *search, kv_rev first, kv_rev last)
+{
+    const struct history_source *source = search->lives->source;
+    struct change_cursor changes;
+    struct change_row row;
+    enum err_code code = ERR_OK;
+    change_cursor_init(&changes, source->view, (struct revision){first, 0});
+    while (!code && first <= last &&
+           !(code = change_cursor_next(&changes, &search->scratch, &row, source->err)) &&
+           row.revision.main <= last) {
+        code = add_key(search, row.key);
+        arena_clear(&search->scratch);
+    }
+    change_cursor_release(&changes);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+/* Reads the revisions from first to last, and those that have deleted a piece. */
+static enum err_code add_last_users(struct search *search, kv_rev first, kv_rev last)
+{
+    kv_rev *deletions = (void *)search->deletions.data;
+    size_t count = search->deletions.size / sizeof *deletions;
+    enum err_code code = ERR_OK;
+    qsort(deletions, count, sizeof *deletions, revision_compare_items);
+    for (size_t i = 0; i < count && !code; i++) {
+        if (deletions[i] > last + NEAR_REVISIONS) {
+            code = add_changed_keys(search, first, last);
+            first = deletions[i];
+        }
+        last = deletions[i] > last ? deletions[i] : last;
+    }
+    return code ? code : add_changed_keys(search, first, last);
 }
 
 static enum err_code find_keys(struct search *search)
 {
     const struct history_source *source = search->lives->source;
-    kv_rev from = search->first > source->floor ? search->first : source->floor + 1;
-    struct change_cursor changes;
-    struct change_row row;
-    enum err_code code;
-    change_cursor_init(&changes, source->view, (struct revision){from, 0});
-    while (!(code = change_cursor_next(&changes, &search->scratch, &row, source->err)) &&
-           row.revision.main <= search->last + 1) {
-        if (!system_is_inside(row.key) || pin_is_copy(row.key))
-            add_key(search, row.key);
-        arena_clear(&search->scratch);
-    }
-    change_cursor_release(&changes);
-    return code == ERR_NOT_FOUND ? ERR_OK : code;
+    kv_rev first = search->first > source->floor ? search->first : source->floor + 1;
+    kv_rev last = search->last + 1, start;
+    enum err_code code = piece_changes_find_start(source->view, &start, source->err);
+    if (!code)
+        code = piece_changes_visit(source->view, first, last, add_key, search, source->err);
+    return code ? code : add_last_users(search, first, start > last ? last : start - 1);
 }
 
 /* Returns true if the version of head, which the revision ended has superseded, stays readable and
@@ -205,6 +241,7 @@ static void add_piece(struct search *search, struct loaded_key *piece)
             continue;
         search->first = search->first < life->first ? search->first : life->first;
         search->last = search->last > life->last ? search->last : life->last;
+        buf_append(&search->deletions, bytes_of(&life->versions[0].ended, sizeof(kv_rev)));
         has_content = true;
     }
     if (has_content)
@@ -227,6 +264,7 @@ enum err_code shared_pieces_spare(struct lives *lives, struct loaded_key *const 
     }
     if (!code)
         code = spare_keys(&search, ret_users);
+    buf_release(&search.deletions);
     buf_release(&search.keys);
     buf_release(&search.heads);
     hash_table_release(&search.seen);

@@ -1,9 +1,9 @@
 /* Finds the deleted pieces that an erasure must spare, because old versions of other files use them.
  * Renames, hard links, restores and saves of open files all give pieces to other keys.
  *
- * The store counts only the current users of a piece. But each version that has used one has ended
- * before the piece did, so the changes during its life name them all. The search reads those changes,
- * and nothing if no piece is deleted.
+ * The store counts only the current users of a piece. But each user has given it up, either in the
+ * revision that has deleted the piece, or in one of the changes of mvcc/index/piece_changes.h. For the
+ * part of its life before their start, the search reads all changes.
  */
 #ifndef MVCC_HISTORY_SHARED_PIECES_H
 #define MVCC_HISTORY_SHARED_PIECES_H

@@ -105,43 +105,24 @@ static enum err_code test_change(struct reading *reading, const struct change_ro
 
 /* ---- listing a file ---- */
 
-static enum err_code list_piece(struct reading *reading, struct bytes key)
-{
-    struct loaded_key *piece;
-    enum err_code code = lives_load(&reading->list.lives, key, &piece);
-    if (!code)
-        erasure_list_add_unsaved(&reading->list, piece);
-    return code;
-}
-
 /* Lists the piece in which a publish has sent the value of version, if there is one. */
 static enum err_code list_origin(struct reading *reading, const struct life_version *version)
 {
-    const struct history_source *source = &reading->source;
     struct change_row row;
-    if (revision_compare(version->place, version->mod) == 0 || version->place.main <= source->floor)
+    if (revision_compare(version->place, version->mod) == 0)
         return ERR_OK;
-    enum err_code code = changes_at(source->view, version->place, source->arena, &row, source->err);
-    if (code || revision_compare(row.revision, version->place) != 0 || !piece_is_key(row.key))
+    enum err_code code = history_read_change(&reading->source, version->place, &row);
+    if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
-    return list_piece(reading, row.key);
-}
-
-static enum err_code take_deleted(struct reading *reading, struct bytes name, kv_rev revision)
-{
-    struct loaded_key *key;
-    enum err_code code = lives_load(&reading->list.lives, name, &key);
-    struct key_life *life = code ? NULL : lives_find_at(key, revision);
-    if (life && !life_is_current(life))
-        lives_take(&reading->list.lives, life);
-    return code;
+    return erasure_list_add_unsaved(&reading->list, row.key);
 }
 
 /* Lists the file that had name at revision, also under its earlier names and its hard links. */
 static enum err_code list_file(struct reading *reading, struct bytes name, kv_rev revision)
 {
     struct erasure_list *list = &reading->list;
-    enum err_code code = take_deleted(reading, name, revision);
+    struct loaded_key *key;
+    enum err_code code = lives_take_ended(&list->lives, name, revision, &key);
     for (struct key_life *life; !code && (life = lives_next_taken(&list->lives));) {
         erasure_list_cover(list, key_interval_of(&list->lives.arena, life->key->key));
         code = erasure_list_add_life(list, life);
@@ -152,7 +133,7 @@ static enum err_code list_file(struct reading *reading, struct bytes name, kv_re
         if (!code)
             code = life_find_previous_name(&reading->source, life, &name);
         if (!code && name.size)
-            code = take_deleted(reading, name, life->first - 1);
+            code = lives_take_ended(&list->lives, name, life->first - 1, &key);
     }
     return code;
 }
@@ -177,7 +158,7 @@ static enum err_code list_deletion(struct reading *reading, const struct change_
     if (is_small(&reading->search->hour, head) || head->is_erased)
         return ERR_OK;
     reading->listed_bytes += head->size;
-    return piece_is_key(row->key) ? list_piece(reading, row->key)
+    return piece_is_key(row->key) ? erasure_list_add_unsaved(&reading->list, row->key)
                                   : list_file(reading, row->key, row->revision.main - 1);
 }
 

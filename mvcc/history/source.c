@@ -1,7 +1,17 @@
 #include "mvcc/history/source.h"
 
+#include "mvcc/index/changes.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/system.h"
+
+enum err_code history_read_change(const struct history_source *source, struct revision revision,
+                                  struct change_row *ret)
+{
+    if (revision.main <= source->floor)
+        return ERR_NOT_FOUND;
+    enum err_code code = changes_at(source->view, revision, source->arena, ret, source->err);
+    return !code && revision_compare(ret->revision, revision) != 0 ? ERR_NOT_FOUND : code;
+}
 
 struct bytes part_prefix(enum key_part part)
 {

@@ -11,6 +11,8 @@
 #include "mvcc/index/settings.h"
 #include "proto/history.h"
 
+struct change_row;
+
 struct history_source {
     const struct view *view;
     kv_rev floor, newest;
@@ -24,6 +26,10 @@ struct history_source {
     struct arena *arena;             /* of results */
     struct err *err;
 };
+
+/* Reads that very change. NOT_FOUND (no text): there is none above the floor. */
+enum err_code history_read_change(const struct history_source *source, struct revision revision,
+                                  struct change_row *ret) MUST_USE;
 
 /* A key has up to three stored keys: its value, its record, and the record of its folder. */
 enum key_part { PART_VALUE, PART_RECORD, PART_DIRECTORY, PART_COUNT };

@@ -21,7 +21,7 @@ struct restore_summary {
 enum err_code restore_describe(const struct view *view, struct restore_summary *ret,
                                struct err *err) MUST_USE;
 /* Returns true if the row with this key means something to another cluster. Members, sessions,
- * alarms and the time of the last backup do not. */
+ * alarms and the time of the last backup do not. Nor does mvcc/index/piece_changes.h. */
 bool restore_keeps_row(struct bytes key);
 /* Turns such rows in options->backend, which is borrowed, into a durable store of the member that
  * options name. It has no membership yet. Its revision is higher by gap, a multiple of

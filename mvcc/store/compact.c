@@ -18,6 +18,7 @@
 #include "mvcc/store/store_internal.h"
 
 #include "mvcc/index/changes.h"
+#include "mvcc/index/piece_changes.h"
 #include "mvcc/index/range.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -354,7 +355,8 @@ static enum err_code forget_before(struct store *store, struct walk *walk, const
     code = version_here(keys, prefix, &before, err);
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
-    return forget(store, walk, row->key, &before, err);
+    code = piece_changes_forget(store->batch, row->revision.main, row->key, &before, err);
+    return code ? code : forget(store, walk, row->key, &before, err);
 }
 
 static enum err_code look_at(struct store *store, struct walk *walk, const struct view *view,

@@ -1,5 +1,6 @@
 /* Reads the cluster's feature level from the membership, which the store keeps for Raft
  * (schema/member.proto). The store interprets no other field of that row. */
+#include "mvcc/index/piece_changes.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/wire.h"
 
@@ -34,7 +35,10 @@ static enum err_code format_put(struct store *store, struct err *err)
 enum err_code level_apply(struct store *store, struct bytes configuration, struct err *err)
 {
     uint32_t format = level_format(store);
-    store->level = level_of(configuration);
+    unsigned level = level_of(configuration);
+    if (store->level < LEVEL_ERASURES && level >= LEVEL_ERASURES)
+        piece_changes_start(store->batch, store->state.revision + 1);
+    store->level = level;
     config_set_level(store->config, store->level);
     return level_format(store) == format ? ERR_OK : format_put(store, err);
 }

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 
 #include "mvcc/index/large.h"
+#include "mvcc/index/piece_changes.h"
 #include "mvcc/index/pinned.h"
 #include "mvcc/index/quota.h"
+#include "mvcc/store/store_internal.h"
 
 /* ---- the pieces of a list ---- */
 
@@ -153,7 +155,14 @@ enum err_code pieces_check_put(struct txn *txn, const struct kv_put *put, struct
 struct orphan {
     struct orphan *next;
     uint64_t id;
+    struct bytes key; /* of its last owner, in the arena of the txn */
 };
+
+static void note_change(struct txn *txn, struct bytes key)
+{
+    if (txn->store->level >= LEVEL_ERASURES)
+        piece_changes_put(txn->batch, txn->main, key);
+}
 
 /* Adds change to the owners of a piece; *ret is the sum. */
 static enum err_code owners_add(struct txn *txn, uint64_t id, int change, uint64_t *ret,
@@ -201,23 +210,31 @@ static enum err_code own(struct txn *txn, uint64_t id, struct err *err)
 }
 
 /* Takes count owners from a piece, and lists it as an orphan if none is left. */
-static enum err_code disown(struct txn *txn, uint64_t id, int count, struct err *err)
+static enum err_code disown(struct txn *txn, struct bytes key, uint64_t id, int count,
+                            struct err *err)
 {
     uint64_t owners = 0;
     enum err_code code = owners_add(txn, id, -count, &owners, err);
-    if (code || owners)
+    if (code)
         return code;
+    if (owners) {
+        note_change(txn, key);
+        return ERR_OK;
+    }
     struct orphan *orphan = ARENA_NEW(&txn->arena, struct orphan);
-    *orphan = (struct orphan){txn->orphans, id};
+    *orphan = (struct orphan){txn->orphans, id, key};
     txn->orphans = orphan;
     return ERR_OK;
 }
 
-enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const struct head *now,
-                                 struct err *err)
+enum err_code pieces_key_changed(struct txn *txn, struct bytes key, const struct head *old,
+                                 const struct head *now, struct err *err)
 {
+    if (old && old->lease && !now && piece_is_key(key))
+        note_change(txn, key);
     if (!(old && old->list_size) && !(now && now->list_size))
         return ERR_OK;
+    key = arena_copy(&txn->arena, key);
     struct arena arena = {0};
     struct large_list before, after = {0};
     enum err_code code = list_of(txn, old, &arena, &before, err);
@@ -230,7 +247,7 @@ enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const 
             code = own(txn, gained.items[i].id, err);
     for (size_t i = 0; i < lost.count && !code; i++)
         if (!lost.items[i].other_end)
-            code = disown(txn, lost.items[i].id, 1, err);
+            code = disown(txn, key, lost.items[i].id, 1, err);
     arena_release(&arena);
     return code;
 }
@@ -270,6 +287,8 @@ enum err_code pieces_settle(struct txn *txn, struct err *err)
         struct head head;
         uint64_t owners = 0;
         enum err_code code = owners_add(txn, txn->orphans->id, 0, &owners, err);
+        if (!code && owners)
+            note_change(txn, txn->orphans->key);
         if (!code && !owners)
             code = txn_head(txn, key, &head, err);
         if (!code && !owners)
@@ -289,7 +308,7 @@ static enum err_code find_unowned(struct txn *txn, struct err *err)
     index_cursor_init(&cursor, &txn->view, BYTES_LITERAL(KV_PIECE_PREFIX),
                       BYTES_LITERAL(KV_PIECE_PREFIX "~"), KV_PIN_BASE - 1);
     while (!(code = index_cursor_next(&cursor, err)) && cursor.found) {
-        code = disown(txn, piece_id_of_key(index_cursor_key(&cursor)), 0, err);
+        code = disown(txn, BYTES_EMPTY, piece_id_of_key(index_cursor_key(&cursor)), 0, err);
         if (code)
             break;
     }

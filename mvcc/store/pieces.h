@@ -32,10 +32,10 @@ enum err_code pieces_check_put(struct txn *txn, const struct kv_put *put, struct
 enum err_code pieces_check_list(struct txn *txn, struct bytes list, struct bytes old,
                                 const struct piece_extent *added, size_t count,
                                 struct err *err) MUST_USE;
-/* Counts the pieces that a key has got and lost by going from version old to now; either may be
- * NULL. */
-enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const struct head *now,
-                                 struct err *err) MUST_USE;
+/* Counts the pieces that key has got and lost by going from version old to now; either may be NULL.
+ * Also for the key of a piece. */
+enum err_code pieces_key_changed(struct txn *txn, struct bytes key, const struct head *old,
+                                 const struct head *now, struct err *err) MUST_USE;
 /* Puts again, by reference, the deleted pieces of an old version, so that a key can get its value.
  */
 enum err_code pieces_revive(struct txn *txn, const struct head *old, struct err *err) MUST_USE;

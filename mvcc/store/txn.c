@@ -52,8 +52,8 @@ static enum err_code system_changed(struct txn *txn, struct bytes key, const str
     system_key_changed(txn->config, key, value);
     if (bytes_starts_with(key, BYTES_LITERAL(KV_LOCK_PREFIX)))
         store_note_change(txn->store, key, &(struct names_change){.changes = KV_CHANGED_LOCK}, txn->main);
-    if (pin_is_copy(key))
-        return pieces_key_changed(txn, old, now, err);
+    if (pin_is_copy(key) || piece_is_key(key))
+        return pieces_key_changed(txn, key, old, now, err);
     if (!is_record(key, &which, &of))
         return ERR_OK;
     change.top = of.size;
@@ -78,7 +78,7 @@ static enum err_code user_changed(struct txn *txn, struct bytes key, const struc
                                            &change, err);
     if (!code)
         store_note_change(txn->store, key, &change, txn->main);
-    return code ? code : pieces_key_changed(txn, old, now, err);
+    return code ? code : pieces_key_changed(txn, key, old, now, err);
 }
 
 /* Puts a version that refers to the value row of another one. */

@@ -6,7 +6,7 @@ import subprocess
 from . import hosts
 from .parts import loop, make_tree, repeat, text_of
 from .rows import group
-from .world import FLAT, LINEAR, Failure, Limit, World, slurp, spit
+from .world import FLAT, LINEAR, Failure, World, slurp, spit
 
 SECRET = "/t/d000/secret"
 LARGE = "head -c 5M /dev/urandom"
@@ -36,11 +36,11 @@ def erase_without_scrub(key: str) -> None:
         raise Failure(f"erase has requested no scrub: {slurp('errors')}")
 
 
-def one_file_rows(w: World, where: str, limit: Limit = FLAT) -> None:
+def one_file_rows(w: World, where: str) -> None:
     def save(number: int) -> None:
         spit(f"m{SECRET}", text_of(number))
-    w.row(f"10 times erase -n of one file, {where}", limit, loop(10, f"$P erase -n m{SECRET}"), 3)
-    w.row(f"10 times erase of it, no scrub, {where}", limit, repeat(10, save, lambda _: erase_without_scrub(SECRET)), 3)
+    w.row(f"10 times erase -n of one file, {where}", FLAT, loop(10, f"$P erase -n m{SECRET}"), 3)
+    w.row(f"10 times erase of it, no scrub, {where}", FLAT, repeat(10, save, lambda _: erase_without_scrub(SECRET)), 3)
     w.sh(f"$P erase -n m{SECRET} | grep 'erase 0 old'; echo leak >m{SECRET}; echo new >m{SECRET}")
 
 
@@ -52,8 +52,7 @@ def erasures(w: World, n: int) -> None:
     one_file_rows(w, "beside them")
     w.sh(f"{LARGE} >m/late; rm m/early m/late")
     w.row("10 times erase -n of a large file, after them", FLAT, loop(10, "$P erase -n m/late"), 3)
-    # Any change during its life may have given its chunks to another file.
-    w.row("10 times erase -n of one that outlasted them", LINEAR, loop(10, "$P erase -n m/early"), 3)
+    w.row("10 times erase -n of one that outlasted them", FLAT, loop(10, "$P erase -n m/early"), 3)
     w.row("erase -n of the folder", LINEAR, "$P erase -n m/t", 3)
     w.row("erase -n of the mount", LINEAR, "$P erase -n m", 3)
     w.sh("$P pin kept m/t; $P pin released m/t; $P pin --delete released m/t")
@@ -61,8 +60,7 @@ def erasures(w: World, n: int) -> None:
     # Each append to a file above 8 KiB stores a chunk.
     spit("m/log", "x" * 10000)
     w.row("as many appends to a large file", LINEAR, repeat(n, lambda number: spit("m/log", text_of(number), "a")))
-    # Data that was never saved belongs to no file, so only the heads of all chunks show it.
-    one_file_rows(w, "beside chunks", LINEAR)
+    one_file_rows(w, "beside chunks")
     w.row("erase -n of the large file", LINEAR, "$P erase -n m/log", 3)
     # Last, because each of the files then needs the whole revision in which it has lost its link.
     w.sh("r=$(cat m/.fs/revision); cp -al m/t m/links; $P restore --force $r m/links")

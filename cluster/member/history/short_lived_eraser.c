@@ -16,7 +16,8 @@ static void run(struct worker_job *job)
 
 static void say_erased(const struct common *common, const struct erasure_plan *plan)
 {
-    struct buf example = {0}, what = {0};
+    struct buf what = {0};
+    struct bytes example = BYTES_EMPTY;
     uint64_t bytes = 0;
     size_t count = 0;
     bool has_unsaved = false;
@@ -24,15 +25,14 @@ static void say_erased(const struct common *common, const struct erasure_plan *p
         const struct erasure_item *item = &plan->items[i];
         bytes += item->bytes;
         has_unsaved |= item->kind == ERASURE_UNSAVED;
-        if (item->kind != ERASURE_FILE || !item->bytes || count++)
-            continue;
-        buf_append(&example, BYTES_LITERAL(", such as \""));
-        history_warning_append_key(item->key, &example);
-        buf_append_u8(&example, '"');
+        if (item->kind == ERASURE_FILE && item->bytes && !count++)
+            example = item->key;
     }
-    if (count)
-        buf_append_format(&what, "%zu file%s%.*s", count, count == 1 ? "" : "s", (int)example.size,
-                          (const char *)example.data);
+    if (count) {
+        buf_append_format(&what, "%zu file%s, such as \"", count, count == 1 ? "" : "s");
+        history_warning_append_key(example, &what);
+        buf_append_u8(&what, '"');
+    }
     if (has_unsaved || !count)
         buf_append_format(&what, "%sdata that was never saved", count ? ", and " : "");
     common_say(common, LOG_LEVEL_WARNING,
@@ -40,7 +40,6 @@ static void say_erased(const struct common *common, const struct erasure_plan *p
                "erased instead of older history: %.*s",
                readable_size(bytes).text, (int)what.size, (const char *)what.data);
     buf_release(&what);
-    buf_release(&example);
 }
 
 /* Returns true if it has proposed an entry. */

@@ -54,13 +54,20 @@ static inline enum err_code rig_apply(struct rig *rig, struct entry_request requ
     return rig_apply_as_it_is(rig, &request);
 }
 
-static inline struct rig *rig_new(void)
+static inline struct rig *rig_at_level(unsigned level)
 {
     struct rig *rig = mem_xzalloc(sizeof *rig);
-    member_begin(&rig->member);
+    rig->member.memory = backend_memory_new(0);
+    rig->member.store = fixture_open_bare(backend_memory_open(rig->member.memory));
+    apply_level(rig->member.store, level);
     assert_ok(rig_apply(rig, (struct entry_request){.kind = ENTRY_LEASE_GRANT,
                                                     .lease = {.id = PIECE_LEASE, .ttl_s = 60}}));
     return rig;
+}
+
+static inline struct rig *rig_new(void)
+{
+    return rig_at_level(LEVEL_KNOWN);
 }
 
 static inline void rig_free(struct rig *rig)
