@@ -4,11 +4,9 @@
 
 #define PREFIX_SIZE (1 + 8) /* the column and the revision */
 
-static const uint8_t column = COLUMN_PIECE_CHANGE;
-
 static struct bytes row_of(struct buf *row, kv_rev revision, struct bytes key)
 {
-    buf_append_u8(row, column);
+    buf_append_u8(row, COLUMN_PIECE_CHANGE);
     put_be64(buf_extend(row, 8), (uint64_t)revision);
     buf_append(row, key);
     return buf_bytes(row);
@@ -16,12 +14,12 @@ static struct bytes row_of(struct buf *row, kv_rev revision, struct bytes key)
 
 static enum err_code corrupt(struct err *err)
 {
-    return err_set(err, ERR_CORRUPT, "a row of column '%c' of the store is damaged", column);
+    return err_set(err, ERR_CORRUPT, "the store's list of changes of chunks is damaged");
 }
 
 void piece_changes_start(struct batch *batch, kv_rev start)
 {
-    put_le64(batch_put_place(batch, bytes_of(&column, 1), 8), (uint64_t)start);
+    put_le64(batch_put_place(batch, BYTES_LITERAL(PIECE_CHANGES_START_ROW), 8), (uint64_t)start);
 }
 
 void piece_changes_put(struct batch *batch, kv_rev revision, struct bytes key)
@@ -46,7 +44,8 @@ enum err_code piece_changes_find_start(const struct view *view, kv_rev *ret, str
 {
     struct arena arena = {0};
     struct bytes value = BYTES_EMPTY;
-    enum err_code code = view_get(view, bytes_of(&column, 1), &arena, &value, err);
+    enum err_code code =
+        view_get(view, BYTES_LITERAL(PIECE_CHANGES_START_ROW), &arena, &value, err);
     if (!code && value.size != 8)
         code = corrupt(err);
     *ret = code ? KV_PIN_BASE : (kv_rev)get_le64(value.data);

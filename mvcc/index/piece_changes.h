@@ -8,7 +8,7 @@
  * Invariants
  *   - Above the floor, each such change from the revision *start* on has a row. A few others may.
  *   - The start is set when the level rises to LEVEL_ERASURES. Programs that write no rows cannot
- *     open the store from then on. They can restore a backup, which therefore lacks the column.
+ *     open the store from then on. They can restore a backup, which therefore has neither rows nor start.
  *   - Only the plans of erasures read it. It affects neither the quota nor the result of an entry.
  *
  * Threads and errors are as in index.h.
@@ -17,6 +17,8 @@
 #define MVCC_INDEX_PIECE_CHANGES_H
 
 #include "mvcc/index/index.h"
+
+#define PIECE_CHANGES_START_ROW "mpiece-changes"
 
 void piece_changes_start(struct batch *batch, kv_rev start);
 void piece_changes_put(struct batch *batch, kv_rev revision, struct bytes key);

@@ -73,7 +73,7 @@ static int open_paths(struct erase_command *command)
             return cmd_usage("erase", "a PATH is empty");
     int status = path_slips_check(invocation, invocation->words, count);
     if (status == CMD_OK)
-        status = operands_reduce_paths(invocation, invocation->words, &count, "");
+        status = operands_reduce_paths(invocation, invocation->words, &count, "nothing was erased");
     command->scopes = ARENA_NEW_ARRAY(&command->arena, struct history_scope, (size_t)count);
     for (int i = 0; i < count && status == CMD_OK; i++) {
         status = invocation_open(invocation, invocation->words[i]);
