@@ -15,6 +15,7 @@
 
 /* The first byte of every row. */
 enum column {
+    COLUMN_PIECE_CHANGE = 'c',
     COLUMN_NAMES = 'd',
     COLUMN_HEAD = 'h',
     COLUMN_KEY = 'k',
@@ -26,7 +27,6 @@ enum column {
     COLUMN_REVISION = 'r',
     COLUMN_SESSION = 's',
     COLUMN_VALUE = 'v',
-    COLUMN_PIECE_CHANGE = 'x',
 };
 
 struct batch;

@@ -1,4 +1,4 @@
-/* Column x: the few changes that leave a piece (proto/pieces.h) where no file leads to it. With them,
+/* Column c: the few changes that leave a piece (proto/pieces.h) where no file leads to it. With them,
  * an erasure reads neither all pieces nor the changes of other files.
  *
  *     the key of the change is     and the change has
@@ -10,6 +10,8 @@
  *   - The start is set when the level rises to LEVEL_ERASURES. Programs that write no rows cannot
  *     open the store from then on. They can restore a backup, which therefore has neither rows nor start.
  *   - Only the plans of erasures read it. It affects neither the quota nor the result of an entry.
+ *   - It is not the last column. LevelDB keeps the last key of a merge in its MANIFEST, where a name
+ *     would survive a scrub.
  *
  * Threads and errors are as in index.h.
  */
