@@ -1,5 +1,7 @@
 #include "cluster/member/history/retention.h"
 
+#include "proto/quota_room.h"
+
 #define DEMAND_BYTES_MIN (4ULL * KIB) /* less may be a side effect of deleting */
 
 static kv_rev smaller(kv_rev left, kv_rev right)
@@ -63,8 +65,9 @@ static void count_changes(struct retention_demand *demand, const struct store_hi
     if (!added || demand->level == DEMAND_STEADY ||
         demand->growth + demand->superseded < DEMAND_BYTES_MIN)
         return;
-    bool is_steady =
-        demand->superseded > demand->growth && history->used + demand->superseded > history->limit;
+    bool is_steady = demand->superseded > demand->growth &&
+                     demand->superseded > quota_margin(history->limit) &&
+                     history->used + demand->superseded > history->limit;
     demand->level = is_steady ? DEMAND_STEADY : DEMAND_WRITES;
 }
 

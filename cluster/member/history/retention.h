@@ -49,7 +49,7 @@ struct retention_ages {
  *
  * In a nearly full quota, any writes displace history that is older than a day. The last day only
  * goes for steady writers: most of what they write turns into history, and that has used half of
- * the free quota. */
+ * the free quota. It must also exceed the margin, because refused files leave a little history too. */
 struct retention_demand {
     bool is_above_share; /* these three: at the last observation */
     uint64_t used, live;

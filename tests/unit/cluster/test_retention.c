@@ -151,6 +151,15 @@ static void only_steady_writers_displace_the_last_day(void **state)
     assert_int_not_equal(change(&recreates, 3, 0), 0);
 }
 
+/* "cp -r" goes on at a full quota. Each of its files is created, refused, and deleted. */
+static void refused_files_do_not_displace_the_last_day(void **state)
+{
+    (void)state;
+    struct observed store = {.history = sample(2 * GIB - 11 * MIB, 10 * MIB)};
+    while (store.history.used < store.history.limit)
+        assert_int_equal(change(&store, 0, 0), 0);
+}
+
 static void a_deleted_copy_spares_the_history(void **state)
 {
     (void)state;
@@ -338,6 +347,7 @@ int main(void)
         cmocka_unit_test(revisions_that_a_restore_skipped_are_one_step),
         cmocka_unit_test(a_refused_write_gets_room_if_history_has_it),
         cmocka_unit_test(only_steady_writers_displace_the_last_day),
+        cmocka_unit_test(refused_files_do_not_displace_the_last_day),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
         cmocka_unit_test(the_default_quota_follows_the_smallest_disk),
         cmocka_unit_test(steps_end_with_room),
