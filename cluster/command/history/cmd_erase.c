@@ -108,8 +108,8 @@ static enum err_code read_plan(struct erase_command *command, struct plan *ret, 
     enum err_code code = client_query_history(&command->invocation.client, &query, &result, err);
     if (code == ERR_NOT_FOUND)
         return err_set(err, code,
-                       "%s; if its versions are compacted already, \"concordfs compact --scrub 1\" "
-                       "erases them from the disks",
+                       "%s, so nothing was erased; check its spelling. If its history was "
+                       "compacted, \"concordfs compact --scrub 1\" removes that from the disks",
                        arena_text(arena, bytes_of_text(err->text)));
     if (code == ERR_INVALID && strstr(err->text, "unknown kind"))
         return err_set(err, ERR_NOT_CAPABLE,
