@@ -147,7 +147,7 @@ static int64_t next_wake_ns(const void *part)
         /* The election of a leader makes a turn by itself. */
         bool again = change->tried_ns != INT64_MIN && raft_leader(common->raft) != RAFT_NOBODY;
         int64_t due = again ? retry_ns(change) : INT64_MAX;
-        if (change->tried_ns == INT64_MIN && changes->admits_ns)
+        if (changes->admits_ns && (change->tried_ns == INT64_MIN || due < changes->admits_ns))
             due = changes->admits_ns;
         int64_t deadline_ns = common_deadline_ns(common, change->submitted_ns, change->deadline_ns);
         due = deadline_ns < due ? deadline_ns : due;

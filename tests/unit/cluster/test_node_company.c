@@ -111,6 +111,22 @@ static void whoever_believes_is_waited_for(void **state)
     kv_observe(node_kv(fixture->node), NULL);
 }
 
+/* The change was first proposed before the last other member has left. */
+static void a_retry_sleeps_while_it_waits_for_the_mount(void **state)
+{
+    struct fixture *fixture = *state;
+    struct kv_observer observer = {.changed = heard_nothing};
+    struct admission admission;
+    kv_observe(node_kv(fixture->node), &observer);
+    admit(fixture, &admission);
+    int64_t now = common_now(&fixture->node->common);
+    admission.change.tried_ns = now - 60 * NS_PER_S;
+    assert_true(node_next_wake_ns(fixture->node) > now);
+    sleep_through(fixture, 2 * KV_ADMIT_MS * NS_PER_MS);
+    assert_true(admission.ended);
+    kv_observe(node_kv(fixture->node), NULL);
+}
+
 static void nobody_is_waited_for_without_a_mount(void **state)
 {
     struct fixture *fixture = *state;
@@ -231,10 +247,13 @@ static void a_member_on_a_full_disk_stops_and_starts(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_quorum_is_lost_since_it_was_lost, setup_of_three, teardown),
-        cmocka_unit_test_setup_teardown(a_term_is_known_from_the_last_entry, setup_of_three, teardown),
+        cmocka_unit_test_setup_teardown(a_quorum_is_lost_since_it_was_lost, setup_of_three,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_term_is_known_from_the_last_entry, setup_of_three,
+                                        teardown),
         MEMBER(no_mark_goes_behind_a_later_one),
         MEMBER(whoever_believes_is_waited_for),
+        MEMBER(a_retry_sleeps_while_it_waits_for_the_mount),
         MEMBER(nobody_is_waited_for_without_a_mount),
         MEMBER(an_alarm_refuses_before_it_is_proposed),
         MEMBER(a_cleared_alarm_refuses_nothing_after_a_restart),
