@@ -4,7 +4,6 @@
 
 #define DISK_BYTES_PER_BYTE 3 /* staging, log and store */
 #define MARGIN_PARTS 256
-#define KEPT_PARTS 16 /* at most this part of the quota is kept history */
 
 static uint64_t smaller(uint64_t left, uint64_t right)
 {
@@ -20,7 +19,7 @@ static uint64_t kept_history_max(const struct quota_usage *usage)
 {
     bool is_displaced =
         usage->reason == KV_HISTORY_QUOTA && usage->history_ns < QUOTA_RECENT_S * NS_PER_S;
-    return is_displaced ? quota_margin(usage->limit) : usage->limit / KEPT_PARTS;
+    return is_displaced ? quota_margin(usage->limit) : usage->limit / QUOTA_KEPT_PARTS;
 }
 
 uint64_t quota_room(const struct quota_usage *usage)

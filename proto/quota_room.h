@@ -14,6 +14,7 @@
 #include "proto/kv.h"
 
 #define QUOTA_RECENT_S (24LL * 3600) /* "the last day" */
+#define QUOTA_KEPT_PARTS 16          /* at most this part of the quota is kept history */
 
 struct quota_usage {
     uint64_t used, live, limit;    /* bytes; what is used and not live is history */

@@ -182,7 +182,7 @@ static enum err_code take_deletion(struct reading *reading, const struct change_
         *hour = (struct short_lived_hour){.began = row->time, .first = row->revision};
     if (is_burst(reading))
         return list_deletion(reading, row, head);
-    if (hour->bytes <= reading->source.settings.quota_limit / SHORT_LIVED_KEPT_PARTS)
+    if (hour->bytes <= reading->source.settings.quota_limit / QUOTA_KEPT_PARTS)
         hour->unkept = row->revision;
     hour->count++;
     hour->bytes += head->size;
@@ -231,7 +231,7 @@ static enum err_code read_changes(struct reading *reading)
 static enum err_code list_unsaved(struct reading *reading, uint64_t history_bytes)
 {
     uint64_t limit = reading->source.settings.quota_limit, bytes = reading->search->unsaved_bytes;
-    if (bytes < quota_margin(limit) || history_bytes > bytes + limit / SHORT_LIVED_KEPT_PARTS)
+    if (bytes < quota_margin(limit) || history_bytes > bytes + limit / QUOTA_KEPT_PARTS)
         return ERR_OK;
     reading->search->unsaved_bytes = 0;
     return erasure_list_add_all_unused(&reading->list);

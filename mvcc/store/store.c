@@ -277,6 +277,7 @@ void store_publish(struct store *store)
     store->walks_published = store->walks;
     store->reason_published = store->reason;
     store->refused_published = store->refused_bytes;
+    store->empty_changes_published = store->empty_changes;
     alarm_publish(store);
     store->client_floor_published = store->client_floor;
     store->term = state->term;

@@ -1,5 +1,6 @@
 #include "cluster/member/history/retention.h"
 
+#include "mvcc/history/short_lived.h"
 #include "proto/quota_room.h"
 
 #define DEMAND_BYTES_MIN (4ULL * KIB) /* less may be a side effect of deleting */
@@ -49,7 +50,8 @@ static kv_rev step_size(const struct store_history *history, uint64_t needed)
 
 /* Splits the bytes that were written since the last observation into growth of the live data,
  * and the rest, which has become history. Raises the level of demand by them (retention.h). */
-static void count_changes(struct retention_demand *demand, const struct store_history *history)
+static void count_changes(struct retention_demand *demand, const struct store_history *history,
+                          int64_t now_ns)
 {
     uint64_t added = history->used > demand->used ? history->used - demand->used : 0;
     if (history->live < demand->live) {
@@ -65,21 +67,34 @@ static void count_changes(struct retention_demand *demand, const struct store_hi
     if (!added || demand->level == DEMAND_STEADY ||
         demand->growth + demand->superseded < DEMAND_BYTES_MIN)
         return;
-    bool is_steady = demand->superseded > demand->growth &&
-                     demand->superseded > quota_margin(history->limit) &&
-                     history->used + demand->superseded > history->limit;
-    demand->level = is_steady ? DEMAND_STEADY : DEMAND_WRITES;
+    bool is_steady =
+        demand->superseded > demand->growth && history->used + demand->superseded > history->limit;
+    bool is_kept = retention_history_bytes(history) <= history->limit / QUOTA_KEPT_PARTS;
+    if (is_steady)
+        demand->level = DEMAND_STEADY;
+    else if (!is_kept || now_ns - demand->since_ns > SHORT_LIVED_NS)
+        demand->level = DEMAND_WRITES;
 }
 
-void retention_observe(struct retention_demand *demand, const struct store_history *history)
+static bool has_only_empty_changes(const struct retention_demand *demand,
+                                   const struct store_history *history)
+{
+    uint64_t count = history->empty_changes - demand->empty_changes;
+    return count && count >= (uint64_t)(history->revision - demand->revision);
+}
+
+void retention_observe(struct retention_demand *demand, const struct store_history *history,
+                       int64_t now_ns)
 {
     bool is_above_share = excess(history) > 0;
-    if (is_above_share && demand->is_above_share)
-        count_changes(demand, history);
-    else
-        *demand = (struct retention_demand){.is_above_share = is_above_share};
+    if (!is_above_share || !demand->is_above_share)
+        *demand = (struct retention_demand){.since_ns = now_ns, .is_above_share = is_above_share};
+    else if (!has_only_empty_changes(demand, history))
+        count_changes(demand, history, now_ns);
     demand->used = history->used;
     demand->live = history->live;
+    demand->empty_changes = history->empty_changes;
+    demand->revision = history->revision;
 }
 
 /* Expired history goes first. Otherwise the step is sized for the largest need: that of a

@@ -49,10 +49,15 @@ struct retention_ages {
  *
  * In a nearly full quota, any writes displace history that is older than a day. The last day only
  * goes for steady writers: most of what they write turns into history, and that has used half of
- * the free quota. It must also exceed the margin, because refused files leave a little history too. */
+ * the free quota.
+ *
+ * A mistaken copy must not cost the kept history (proto/quota_room.h). So other writers get that only
+ * after an hour. And empty files do not count: "cp -r" creates and loses one for each refused file. */
 struct retention_demand {
-    bool is_above_share; /* these three: at the last observation */
-    uint64_t used, live;
+    int64_t since_ns;    /* when it exceeded the share */
+    bool is_above_share; /* these five: at the last observation */
+    uint64_t used, live, empty_changes;
+    kv_rev revision;
     uint64_t growth, superseded; /* bytes written: the net growth of live data, and the rest */
     enum { DEMAND_NONE, DEMAND_WRITES, DEMAND_STEADY } level;
 };
@@ -68,7 +73,8 @@ static inline uint64_t retention_history_bytes(const struct store_history *histo
 }
 
 /* Updates demand from the change of the quota since the last call. Call it in every turn. */
-void retention_observe(struct retention_demand *demand, const struct store_history *history);
+void retention_observe(struct retention_demand *demand, const struct store_history *history,
+                       int64_t now_ns);
 
 /* Decides the next step. for_disks: the bytes that are to be freed for disks. */
 struct retention_step retention_decide(const struct store_history *history,

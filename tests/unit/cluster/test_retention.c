@@ -116,6 +116,7 @@ struct observed {
     struct store_history history;
     struct retention_demand demand;
     struct retention_ages ages;
+    int64_t now_ns;
 };
 
 /* Writes and deletes so many MiB in one revision. Returns the revision of the next step. */
@@ -123,7 +124,7 @@ static kv_rev change(struct observed *store, uint64_t written, uint64_t deleted)
 {
     store->history.used += written * MIB + 100;
     store->history.live = store->history.live + written * MIB - deleted * MIB;
-    retention_observe(&store->demand, &store->history);
+    retention_observe(&store->demand, &store->history, store->now_ns);
     return retention_decide(&store->history, &store->demand, store->ages, 0).revision;
 }
 
@@ -156,8 +157,32 @@ static void refused_files_do_not_displace_the_last_day(void **state)
 {
     (void)state;
     struct observed store = {.history = sample(2 * GIB - 11 * MIB, 10 * MIB)};
-    while (store.history.used < store.history.limit)
+    while (store.history.used < store.history.limit) {
+        store.history.revision++;
+        store.history.empty_changes++;
         assert_int_equal(change(&store, 0, 0), 0);
+    }
+}
+
+static void a_copy_displaces_a_small_old_history_only_after_an_hour(void **state)
+{
+    (void)state;
+    struct observed store = {.history = sample(0, 100 * MIB), .ages.day_old = 8000};
+    while (store.history.used < store.history.limit - 3 * MIB)
+        assert_int_equal(change(&store, 1, 0), 0);
+    struct observed removed = store;
+    while (removed.history.live)
+        assert_int_equal(change(&removed, 0, 1), 0);
+    store.now_ns += 3601 * NS_PER_S;
+    assert_int_not_equal(change(&store, 1, 0), 0);
+}
+
+static void a_steady_writer_is_served_close_to_the_limit(void **state)
+{
+    (void)state;
+    struct observed store = {.history = sample(2 * GIB - 11 * MIB, 10 * MIB)};
+    while (!change(&store, 0, 0))
+        assert_true(store.history.used < store.history.limit);
 }
 
 static void a_deleted_copy_spares_the_history(void **state)
@@ -173,7 +198,7 @@ static void a_deleted_copy_spares_the_history(void **state)
 }
 
 /* Asserts that the write is admitted, and compacts as long as the policy wants. All of the history
- * is old, and its revisions are alike. */
+ * is old, and its revisions are alike. Each write takes ten minutes. */
 static void save(struct observed *store, uint64_t written, uint64_t deleted)
 {
     struct store_history *history = &store->history;
@@ -181,12 +206,13 @@ static void save(struct observed *store, uint64_t written, uint64_t deleted)
                                 2 * QUOTA_RECENT_S * NS_PER_S};
     assert_true(quota_room(&usage) > written * MIB);
     store->ages.day_old = history->revision += 100;
+    store->now_ns += 600 * NS_PER_S;
     for (kv_rev floor = change(store, written, deleted); floor;
          floor = retention_decide(history, &store->demand, store->ages, 0).revision) {
         history->used -= retention_history_bytes(history) * (uint64_t)(floor - history->floor) /
                          (uint64_t)(history->revision - history->floor);
         history->floor = floor;
-        retention_observe(&store->demand, history);
+        retention_observe(&store->demand, history, store->now_ns);
     }
 }
 
@@ -348,6 +374,8 @@ int main(void)
         cmocka_unit_test(a_refused_write_gets_room_if_history_has_it),
         cmocka_unit_test(only_steady_writers_displace_the_last_day),
         cmocka_unit_test(refused_files_do_not_displace_the_last_day),
+        cmocka_unit_test(a_copy_displaces_a_small_old_history_only_after_an_hour),
+        cmocka_unit_test(a_steady_writer_is_served_close_to_the_limit),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
         cmocka_unit_test(the_default_quota_follows_the_smallest_disk),
         cmocka_unit_test(steps_end_with_room),
