@@ -116,7 +116,7 @@ void store_history_get(struct store *store, struct store_history *ret)
         .overdraft = quota_overdraft(store->quota),
         .is_alarmed = store_alarm(store),
         .refused_bytes = store->refused_published,
-        .empty_changes = store->empty_changes_published,
+        .refused_files = store->refused_files_published,
     };
     store_quota_get(store, &ret->used, &ret->limit, &keys);
     ret->live = quota_live(store->quota);

@@ -277,7 +277,7 @@ void store_publish(struct store *store)
     store->walks_published = store->walks;
     store->reason_published = store->reason;
     store->refused_published = store->refused_bytes;
-    store->empty_changes_published = store->empty_changes;
+    store->refused_files_published = store->refused_files;
     alarm_publish(store);
     store->client_floor_published = store->client_floor;
     store->term = state->term;
@@ -542,6 +542,7 @@ static enum err_code apply_txn(struct store *store, const struct entry_request *
         arena_release(&ret->arena);
     }
     store->response_bytes += ret->arena.taken;
+    store->refused_files += note_is_refusal(request->author);
     return answer_txn(&txn, code, ret, err);
 }
 

@@ -73,7 +73,6 @@ static enum err_code user_changed(struct txn *txn, struct bytes key, const struc
         index_head_set(txn->batch, key, now);
     int delta = (now ? 1 : 0) - (old ? 1 : 0);
     quota_count_keys(txn->quota, delta);
-    txn->store->empty_changes += delta && (old ? old : now)->size == 0;
     spans_note(txn->store->spans, key, txn->main, delta);
     enum err_code code = names_key_changed(txn->batch, key, old, now, txn->main, txn->time,
                                            &change, err);

@@ -76,25 +76,19 @@ static void count_changes(struct retention_demand *demand, const struct store_hi
         demand->level = DEMAND_WRITES;
 }
 
-static bool has_only_empty_changes(const struct retention_demand *demand,
-                                   const struct store_history *history)
-{
-    uint64_t count = history->empty_changes - demand->empty_changes;
-    return count && count >= (uint64_t)(history->revision - demand->revision);
-}
-
 void retention_observe(struct retention_demand *demand, const struct store_history *history,
                        int64_t now_ns)
 {
     bool is_above_share = excess(history) > 0;
     if (!is_above_share || !demand->is_above_share)
         *demand = (struct retention_demand){.since_ns = now_ns, .is_above_share = is_above_share};
-    else if (!has_only_empty_changes(demand, history))
+    else if (history->refused_files != demand->refused_files || history->used > history->limit)
+        demand->superseded = 0;
+    else
         count_changes(demand, history, now_ns);
     demand->used = history->used;
     demand->live = history->live;
-    demand->empty_changes = history->empty_changes;
-    demand->revision = history->revision;
+    demand->refused_files = history->refused_files;
 }
 
 /* Expired history goes first. Otherwise the step is sized for the largest need: that of a

@@ -52,12 +52,12 @@ struct retention_ages {
  * the free quota.
  *
  * A mistaken copy must not cost the kept history (proto/quota_room.h). So other writers get that only
- * after an hour. And empty files do not count: "cp -r" creates and loses one for each refused file. */
+ * after an hour. And those whose files are refused are not steady, although "cp -r" then adds nothing
+ * but history: by each attempt, and beyond the limit by the attributes of folders. */
 struct retention_demand {
     int64_t since_ns;    /* when it exceeded the share */
-    bool is_above_share; /* these five: at the last observation */
-    uint64_t used, live, empty_changes;
-    kv_rev revision;
+    bool is_above_share; /* these four: at the last observation */
+    uint64_t used, live, refused_files;
     uint64_t growth, superseded; /* bytes written: the net growth of live data, and the rest */
     enum { DEMAND_NONE, DEMAND_WRITES, DEMAND_STEADY } level;
 };

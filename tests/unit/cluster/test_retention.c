@@ -152,16 +152,19 @@ static void only_steady_writers_displace_the_last_day(void **state)
     assert_int_not_equal(change(&recreates, 3, 0), 0);
 }
 
-/* "cp -r" goes on at a full quota. Each of its files is created, refused, and deleted. */
+/* "cp -r" goes on at a full quota. Each of its files is created, refused, and deleted. In the end,
+ * only its folders are admitted. */
 static void refused_files_do_not_displace_the_last_day(void **state)
 {
     (void)state;
     struct observed store = {.history = sample(2 * GIB - 11 * MIB, 10 * MIB)};
     while (store.history.used < store.history.limit) {
-        store.history.revision++;
-        store.history.empty_changes++;
+        assert_int_equal(change(&store, 0, 0), 0);
+        store.history.refused_files++;
         assert_int_equal(change(&store, 0, 0), 0);
     }
+    while (store.history.used < store.history.limit + QUOTA_RESERVE)
+        assert_int_equal(change(&store, 0, 0), 0);
 }
 
 static void a_copy_displaces_a_small_old_history_only_after_an_hour(void **state)
