@@ -50,8 +50,7 @@ static kv_rev step_size(const struct store_history *history, uint64_t needed)
 
 /* Splits the bytes that were written since the last observation into growth of the live data,
  * and the rest, which has become history. Raises the level of demand by them (retention.h). */
-static void count_changes(struct retention_demand *demand, const struct store_history *history,
-                          int64_t now_ns)
+static void count_changes(struct retention_demand *demand, const struct store_history *history)
 {
     uint64_t added = history->used > demand->used ? history->used - demand->used : 0;
     if (history->live < demand->live) {
@@ -69,23 +68,41 @@ static void count_changes(struct retention_demand *demand, const struct store_hi
         return;
     bool is_steady =
         demand->superseded > demand->growth && history->used + demand->superseded > history->limit;
-    bool is_kept = retention_history_bytes(history) <= history->limit / QUOTA_KEPT_PARTS;
-    if (is_steady)
-        demand->level = DEMAND_STEADY;
-    else if (!is_kept || now_ns - demand->since_ns > SHORT_LIVED_NS)
-        demand->level = DEMAND_WRITES;
+    demand->level = is_steady ? DEMAND_STEADY : DEMAND_WRITES;
+}
+
+static void watch_for_copy(struct retention_demand *demand, const struct store_history *history,
+                           int64_t now_ns)
+{
+    bool is_growing = demand->base_ns && history->live > demand->base_live &&
+                      now_ns - demand->base_ns <= SHORT_LIVED_NS;
+    bool is_copy =
+        is_growing && history->live - demand->base_live > history->limit / SHORT_LIVED_BURST_PARTS;
+    if (is_copy)
+        demand->copy_ends_ns = now_ns + SHORT_LIVED_NS;
+    if (is_copy || !is_growing) {
+        demand->base_live = history->live;
+        demand->base_ns = now_ns;
+    }
+    demand->has_copy = now_ns < demand->copy_ends_ns;
 }
 
 void retention_observe(struct retention_demand *demand, const struct store_history *history,
                        int64_t now_ns)
 {
     bool is_above_share = excess(history) > 0;
-    if (!is_above_share || !demand->is_above_share)
-        *demand = (struct retention_demand){.since_ns = now_ns, .is_above_share = is_above_share};
-    else if (history->refused_files != demand->refused_files || history->used > history->limit)
+    bool is_refusing =
+        history->refused_files != demand->refused_files || history->used > history->limit;
+    watch_for_copy(demand, history, now_ns);
+    if (!is_above_share || !demand->is_above_share) {
+        demand->growth = demand->superseded = 0;
+        demand->level = DEMAND_NONE;
+    } else if (demand->has_copy && is_refusing) {
         demand->superseded = 0;
-    else
-        count_changes(demand, history, now_ns);
+    } else {
+        count_changes(demand, history);
+    }
+    demand->is_above_share = is_above_share;
     demand->used = history->used;
     demand->live = history->live;
     demand->refused_files = history->refused_files;
@@ -104,7 +121,8 @@ struct retention_step retention_decide(const struct store_history *history,
     bool has_old = ages.day_old > floor;
     bool is_nearly_full = history->used > history->limit - history->limit / RETENTION_FREE_PARTS;
     bool is_displaced =
-        is_nearly_full && demand->level >= (has_old ? DEMAND_WRITES : DEMAND_STEADY);
+        is_nearly_full &&
+        demand->level >= (has_old && !demand->has_copy ? DEMAND_WRITES : DEMAND_STEADY);
     uint64_t lacks = lacking(history), above = is_displaced ? excess(history) : 0;
     uint64_t needed = lacks > above ? lacks : above;
     bool is_for_quota = needed || (overdrawn(history) && !history->is_alarmed);

@@ -51,12 +51,16 @@ struct retention_ages {
  * goes for steady writers: most of what they write turns into history, and that has used half of
  * the free quota.
  *
- * A mistaken copy must not cost the kept history (proto/quota_room.h). So other writers get that only
- * after an hour. And those whose files are refused are not steady, although "cp -r" then adds nothing
- * but history: by each attempt, and beyond the limit by the attributes of folders. */
+ * If live data has grown by a quarter of the quota within an hour, that may be a mistaken copy, which
+ * must not cost the kept history (proto/quota_room.h). For another hour, all history counts as that of
+ * the last day. And those whose files are refused are then not steady, although "cp -r" adds nothing but
+ * history: by each attempt, and beyond the limit by the attributes of folders. */
 struct retention_demand {
-    int64_t since_ns;    /* when it exceeded the share */
-    bool is_above_share; /* these four: at the last observation */
+    uint64_t base_live; /* from which that growth counts, */
+    int64_t base_ns;    /* and when it was observed */
+    int64_t copy_ends_ns;
+    bool has_copy; /* these five: at the last observation */
+    bool is_above_share;
     uint64_t used, live, refused_files;
     uint64_t growth, superseded; /* bytes written: the net growth of live data, and the rest */
     enum { DEMAND_NONE, DEMAND_WRITES, DEMAND_STEADY } level;

@@ -157,7 +157,9 @@ static void only_steady_writers_displace_the_last_day(void **state)
 static void refused_files_do_not_displace_the_last_day(void **state)
 {
     (void)state;
-    struct observed store = {.history = sample(2 * GIB - 11 * MIB, 10 * MIB)};
+    struct observed store = {.history = sample(GIB, 10 * MIB), .now_ns = 1};
+    assert_int_equal(change(&store, 0, 0), 0);
+    assert_int_equal(change(&store, 1013, 0), 0);
     while (store.history.used < store.history.limit) {
         assert_int_equal(change(&store, 0, 0), 0);
         store.history.refused_files++;
@@ -170,22 +172,28 @@ static void refused_files_do_not_displace_the_last_day(void **state)
 static void a_copy_displaces_a_small_old_history_only_after_an_hour(void **state)
 {
     (void)state;
-    struct observed store = {.history = sample(0, 100 * MIB), .ages.day_old = 8000};
+    struct observed store = {.history = sample(0, 100 * MIB), .ages.day_old = 8000, .now_ns = 1};
     while (store.history.used < store.history.limit - 3 * MIB)
         assert_int_equal(change(&store, 1, 0), 0);
     struct observed removed = store;
     while (removed.history.live)
         assert_int_equal(change(&removed, 0, 1), 0);
     store.now_ns += 3601 * NS_PER_S;
-    assert_int_not_equal(change(&store, 1, 0), 0);
+    retention_observe(&store.demand, &store.history, store.now_ns);
+    assert_int_not_equal(retention_decide(&store.history, &store.demand, store.ages, 0).revision,
+                         0);
 }
 
-static void a_steady_writer_is_served_close_to_the_limit(void **state)
+static void without_a_copy_writers_are_served_close_to_the_limit(void **state)
 {
     (void)state;
-    struct observed store = {.history = sample(2 * GIB - 11 * MIB, 10 * MIB)};
-    while (!change(&store, 0, 0))
+    struct observed store = {.history = sample(2 * GIB - 11 * MIB, 10 * MIB), .now_ns = 1};
+    struct observed old = store;
+    for (; !change(&store, 0, 0); store.history.refused_files++)
         assert_true(store.history.used < store.history.limit);
+    old.ages.day_old = 8000;
+    assert_int_equal(change(&old, 0, 0), 0);
+    assert_int_not_equal(change(&old, 1, 0), 0);
 }
 
 static void a_deleted_copy_spares_the_history(void **state)
@@ -225,7 +233,7 @@ static void rewrites_are_not_refused_while_old_history_can_go(void **state)
 {
     (void)state;
     for (uint64_t percent = 5; percent <= 95; percent += 5) {
-        struct observed store = {.history = sample(0, 100 * MIB)};
+        struct observed store = {.history = sample(0, 100 * MIB), .now_ns = 1};
         while (store.history.live < store.history.limit / 100 * percent)
             save(&store, 1, 0);
         for (int i = 0; i < 1000; i++)
@@ -378,7 +386,7 @@ int main(void)
         cmocka_unit_test(only_steady_writers_displace_the_last_day),
         cmocka_unit_test(refused_files_do_not_displace_the_last_day),
         cmocka_unit_test(a_copy_displaces_a_small_old_history_only_after_an_hour),
-        cmocka_unit_test(a_steady_writer_is_served_close_to_the_limit),
+        cmocka_unit_test(without_a_copy_writers_are_served_close_to_the_limit),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
         cmocka_unit_test(the_default_quota_follows_the_smallest_disk),
         cmocka_unit_test(steps_end_with_room),
