@@ -27,7 +27,7 @@ struct search {
     struct lives *lives;
     struct deleted_piece *pieces; /* by id */
     size_t count;
-    kv_rev first, last; /* the revisions at which any of them exists */
+    kv_rev first, last;   /* the revisions at which any of them exists */
     struct buf deletions; /* of kv_rev */
     struct hash_table seen;
     struct buf keys; /* of struct bytes: those in seen */

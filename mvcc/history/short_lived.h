@@ -20,7 +20,7 @@
 
 #define SHORT_LIVED_NS (3600 * NS_PER_S)
 #define SHORT_LIVED_BURST_PARTS 4 /* of the quota */
-#define SHORT_LIVED_STEP_PARTS 8 /* one plan frees about so much of it */
+#define SHORT_LIVED_STEP_PARTS 8  /* one plan frees about so much of it */
 
 struct short_lived_hour {
     kv_time began;           /* the time of its first short-lived deletion, */
