@@ -30,6 +30,16 @@ static uint64_t excess(const struct store_history *history)
     return bytes > share && bytes > least ? bytes - share : 0;
 }
 
+static uint64_t free_bytes(const struct store_history *history)
+{
+    return history->limit > history->used ? history->limit - history->used : 0;
+}
+
+static bool is_nearly_full(const struct store_history *history)
+{
+    return free_bytes(history) < history->limit / RETENTION_FREE_PARTS;
+}
+
 /* Returns the overdraft of file locks if it has to be freed, so that they go on working. */
 static uint64_t overdrawn(const struct store_history *history)
 {
@@ -94,15 +104,20 @@ void retention_observe(struct retention_demand *demand, const struct store_histo
     bool is_refusing =
         history->refused_files != demand->refused_files || history->used > history->limit;
     watch_for_copy(demand, history, now_ns);
-    if (!is_above_share || !demand->is_above_share) {
+    bool is_counting = is_above_share || (demand->has_copy && is_nearly_full(history));
+    if (!is_counting || !demand->is_counting)
         demand->growth = demand->superseded = 0;
-        demand->level = DEMAND_NONE;
-    } else if (demand->has_copy && is_refusing) {
+    else if (demand->has_copy && is_refusing)
         demand->superseded = 0;
-    } else {
+    else
         count_changes(demand, history);
+    if (!is_above_share) {
+        demand->level = DEMAND_NONE;
+        /* The writers after a copy could never outweigh its growth. */
+        if (demand->growth > demand->superseded + free_bytes(history) / 2)
+            demand->growth = demand->superseded = 0;
     }
-    demand->is_above_share = is_above_share;
+    demand->is_counting = is_counting;
     demand->used = history->used;
     demand->live = history->live;
     demand->refused_files = history->refused_files;
@@ -119,9 +134,8 @@ struct retention_step retention_decide(const struct store_history *history,
     bool is_at_gap = history->gap_end && floor >= history->gap_after; /* it is passed in one step */
     kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
     bool has_old = ages.day_old > floor;
-    bool is_nearly_full = history->used > history->limit - history->limit / RETENTION_FREE_PARTS;
     bool is_displaced =
-        is_nearly_full &&
+        is_nearly_full(history) &&
         demand->level >= (has_old && !demand->has_copy ? DEMAND_WRITES : DEMAND_STEADY);
     uint64_t lacks = lacking(history), above = is_displaced ? excess(history) : 0;
     uint64_t needed = lacks > above ? lacks : above;

@@ -184,6 +184,17 @@ static void a_copy_displaces_a_small_old_history_only_after_an_hour(void **state
                          0);
 }
 
+/* Only one of its files fits between the share of the history and the limit. */
+static void a_steady_writer_is_served_right_after_a_copy(void **state)
+{
+    (void)state;
+    struct observed store = {.history = sample(0, 8 * MIB), .ages.day_old = 8000, .now_ns = 1};
+    while (store.history.live < store.history.limit - 40 * MIB)
+        assert_int_equal(change(&store, 1, 0), 0);
+    while (!change(&store, 7, 0) && !change(&store, 0, 7))
+        assert_true(store.history.used + 7 * MIB <= store.history.limit);
+}
+
 static void without_a_copy_writers_are_served_close_to_the_limit(void **state)
 {
     (void)state;
@@ -386,6 +397,7 @@ int main(void)
         cmocka_unit_test(only_steady_writers_displace_the_last_day),
         cmocka_unit_test(refused_files_do_not_displace_the_last_day),
         cmocka_unit_test(a_copy_displaces_a_small_old_history_only_after_an_hour),
+        cmocka_unit_test(a_steady_writer_is_served_right_after_a_copy),
         cmocka_unit_test(without_a_copy_writers_are_served_close_to_the_limit),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
         cmocka_unit_test(the_default_quota_follows_the_smallest_disk),
