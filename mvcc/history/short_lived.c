@@ -142,8 +142,9 @@ static enum err_code list_file(struct reading *reading, struct bytes name, kv_re
 
 static bool is_burst(const struct reading *reading)
 {
-    return reading->search->hour.bytes >
-           reading->source.settings.quota_limit / SHORT_LIVED_BURST_PARTS;
+    const struct short_lived_hour *hour = &reading->search->hour;
+    uint64_t limit = reading->source.settings.quota_limit;
+    return hour->bytes > limit / SHORT_LIVED_BURST_PARTS || hour->copy_bytes > quota_margin(limit);
 }
 
 /* Returns true if the file of head is too small to be taken for a part of the copy. */
@@ -186,6 +187,8 @@ static enum err_code take_deletion(struct reading *reading, const struct change_
         hour->unkept = row->revision;
     hour->count++;
     hour->bytes += head->size;
+    if (search->copy_revision && row->revision.main > search->copy_revision)
+        hour->copy_bytes += head->size;
     if (!is_small(hour, head) && revision_compare(hour->written, head->mod) < 0)
         hour->written = head->mod;
     search->unsaved_bytes += piece_is_key(row->key) && !head->is_erased ? head->size : 0;

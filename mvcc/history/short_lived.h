@@ -5,6 +5,8 @@
  * and so does a save that replaces the file; neither is a deletion. The data of a write that was
  * never saved counts too.
  * A *burst* is an hour in which short-lived content of more than a quarter of the quota was deleted.
+ * If that much is known to have been written, the beginning of its removal is enough, because writes
+ * and the removal itself may need space before a quarter is gone.
  *
  * What a burst has deleted before the copy was written stays, up to a sixteenth of the quota, as the oldest
  * history does in a full quota (proto/quota_room.h). So do files that are far smaller than the others.
@@ -28,10 +30,13 @@ struct short_lived_hour {
     struct revision unkept;  /* the first one that exceeds the sixteenth */
     struct revision written; /* the newest deleted version that is not small */
     uint64_t count, bytes;   /* of those so far; they stay once the hour is a burst */
+    uint64_t copy_bytes;     /* of those after copy_revision */
 };
 
 /* The place in the history, so that each change is read twice at most. Zeros at first. */
 struct short_lived_search {
+    kv_rev
+        copy_revision; /* the caller's: live data has grown by a quarter up to it; 0: it has not */
     struct revision next;
     struct short_lived_hour hour;
     uint64_t unsaved_bytes; /* that it has passed; some may be erased or compacted since */

@@ -90,33 +90,43 @@ static void watch_for_copy(struct retention_demand *demand, const struct store_h
         is_growing && history->live - demand->base_live > history->limit / SHORT_LIVED_BURST_PARTS;
     if (is_copy)
         demand->copy_ends_ns = now_ns + SHORT_LIVED_NS;
+    if (now_ns >= demand->copy_ends_ns)
+        demand->copy_revision = 0;
+    else if (!demand->copy_revision)
+        demand->copy_revision = history->revision;
     if (is_copy || !is_growing) {
         demand->base_live = history->live;
         demand->base_ns = now_ns;
     }
-    demand->has_copy = now_ns < demand->copy_ends_ns;
+}
+
+static void restart_count(struct retention_demand *demand)
+{
+    demand->growth = demand->superseded = 0;
+    demand->level = DEMAND_NONE;
 }
 
 void retention_observe(struct retention_demand *demand, const struct store_history *history,
                        int64_t now_ns)
 {
+    watch_for_copy(demand, history, now_ns);
     bool is_above_share = excess(history) > 0;
+    bool is_counting = is_above_share || (demand->copy_revision && is_nearly_full(history));
     bool is_refusing =
         history->refused_files != demand->refused_files || history->used > history->limit;
-    watch_for_copy(demand, history, now_ns);
-    bool is_counting = is_above_share || (demand->has_copy && is_nearly_full(history));
-    if (!is_counting || !demand->is_counting)
-        demand->growth = demand->superseded = 0;
-    else if (demand->has_copy && is_refusing)
-        demand->superseded = 0;
-    else
+    if (is_counting && demand->is_counting)
         count_changes(demand, history);
-    if (!is_above_share) {
+    else
+        restart_count(demand);
+    /* An early count is kept only for steady writers. Until then it allows for their newest file. */
+    uint64_t allowance = is_above_share ? 0 : free_bytes(history) / 2;
+    if (!demand->is_above_share && demand->growth > demand->superseded + allowance)
+        restart_count(demand);
+    if (!is_above_share)
         demand->level = DEMAND_NONE;
-        /* The writers after a copy could never outweigh its growth. */
-        if (demand->growth > demand->superseded + free_bytes(history) / 2)
-            demand->growth = demand->superseded = 0;
-    }
+    demand->is_copy_refused =
+        demand->copy_revision && is_counting && (demand->is_copy_refused || is_refusing);
+    demand->is_above_share = is_above_share;
     demand->is_counting = is_counting;
     demand->used = history->used;
     demand->live = history->live;
@@ -135,8 +145,8 @@ struct retention_step retention_decide(const struct store_history *history,
     kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
     bool has_old = ages.day_old > floor;
     bool is_displaced =
-        is_nearly_full(history) &&
-        demand->level >= (has_old && !demand->has_copy ? DEMAND_WRITES : DEMAND_STEADY);
+        is_nearly_full(history) && !demand->is_copy_refused &&
+        demand->level >= (has_old && !demand->copy_revision ? DEMAND_WRITES : DEMAND_STEADY);
     uint64_t lacks = lacking(history), above = is_displaced ? excess(history) : 0;
     uint64_t needed = lacks > above ? lacks : above;
     bool is_for_quota = needed || (overdrawn(history) && !history->is_alarmed);

@@ -54,14 +54,15 @@ struct retention_ages {
  * If live data has grown by a quarter of the quota within an hour, that may be a mistaken copy, which
  * must not cost the kept history (proto/quota_room.h). For another hour, all history counts as that of
  * the last day. Writers then have less space in which to prove steady, so the count begins as soon as
- * the quota is nearly full. Those whose files are refused are not steady, although "cp -r" adds nothing
- * but history: by each attempt, and beyond the limit by the attributes of folders. */
+ * the quota is nearly full. Once a file has been refused, even they displace nothing in that hour: the
+ * attempts of "cp -r" and the removal of the copy look just like them. */
 struct retention_demand {
     uint64_t base_live; /* from which that growth counts, */
     int64_t base_ns;    /* and when it was observed */
     int64_t copy_ends_ns;
-    bool has_copy; /* these five: at the last observation */
-    bool is_counting;
+    kv_rev copy_revision; /* at which it was noticed; 0: no such hour is running */
+    bool is_copy_refused;
+    bool is_above_share, is_counting; /* these five: at the last observation */
     uint64_t used, live, refused_files;
     uint64_t growth, superseded; /* bytes written: the net growth of live data, and the rest */
     enum { DEMAND_NONE, DEMAND_WRITES, DEMAND_STEADY } level;

@@ -88,7 +88,8 @@ static void done(struct worker_job *job)
     common_wake(common);
 }
 
-bool short_lived_eraser_try(struct short_lived_eraser *eraser, uint64_t history_bytes)
+bool short_lived_eraser_try(struct short_lived_eraser *eraser, uint64_t history_bytes,
+                            kv_rev copy_revision)
 {
     struct common *common = eraser->common;
     CHECK(!short_lived_eraser_is_busy(eraser));
@@ -102,6 +103,7 @@ bool short_lived_eraser_try(struct short_lived_eraser *eraser, uint64_t history_
     }
     eraser->in_flight = true;
     eraser->history_bytes = history_bytes;
+    eraser->search.copy_revision = copy_revision;
     eraser->job = (struct worker_job){.run = run, .done = done};
     worker_submit(common->worker, WORKER_WORK, &eraser->job);
     return true;

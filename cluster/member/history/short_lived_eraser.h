@@ -34,8 +34,9 @@ struct short_lived_eraser {
 };
 
 /* For a leader that needs quota, and is not busy. Returns true if it has begun a search, and false,
- * once, after one that has found nothing. */
-bool short_lived_eraser_try(struct short_lived_eraser *eraser, uint64_t history_bytes);
+ * once, after one that has found nothing. copy_revision is as in short_lived_search. */
+bool short_lived_eraser_try(struct short_lived_eraser *eraser, uint64_t history_bytes,
+                            kv_rev copy_revision);
 /* Returns true until the search has ended, and its entries are applied or may be lost. */
 bool short_lived_eraser_is_busy(const struct short_lived_eraser *eraser);
 

@@ -184,6 +184,20 @@ static void a_copy_displaces_a_small_old_history_only_after_an_hour(void **state
                          0);
 }
 
+/* The last file of the copy has taken the history above its share. */
+static void the_end_of_a_copy_is_no_demand(void **state)
+{
+    (void)state;
+    struct observed store = {.history = sample(0, 60 * MIB), .ages.day_old = 8000, .now_ns = 1};
+    while (store.history.used + 30 * MIB < store.history.limit)
+        assert_int_equal(change(&store, 30, 0), 0);
+    struct observed idle = store;
+    assert_int_equal(change(&store, 0, 30), 0);
+    assert_int_equal(change(&store, 0, 0), 0);
+    idle.now_ns += 3601 * NS_PER_S;
+    assert_int_equal(change(&idle, 0, 0), 0);
+}
+
 /* Only one of its files fits between the share of the history and the limit. */
 static void a_steady_writer_is_served_right_after_a_copy(void **state)
 {
@@ -397,6 +411,7 @@ int main(void)
         cmocka_unit_test(only_steady_writers_displace_the_last_day),
         cmocka_unit_test(refused_files_do_not_displace_the_last_day),
         cmocka_unit_test(a_copy_displaces_a_small_old_history_only_after_an_hour),
+        cmocka_unit_test(the_end_of_a_copy_is_no_demand),
         cmocka_unit_test(a_steady_writer_is_served_right_after_a_copy),
         cmocka_unit_test(without_a_copy_writers_are_served_close_to_the_limit),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
