@@ -35,8 +35,7 @@ struct short_lived_hour {
 
 /* The place in the history, so that each change is read twice at most. Zeros at first. */
 struct short_lived_search {
-    kv_rev
-        copy_revision; /* the caller's: live data has grown by a quarter up to it; 0: it has not */
+    kv_rev copy_revision; /* the caller has seen a quarter written up to it; 0: it has not */
     struct revision next;
     struct short_lived_hour hour;
     uint64_t unsaved_bytes; /* that it has passed; some may be erased or compacted since */

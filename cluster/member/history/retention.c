@@ -63,6 +63,11 @@ static kv_rev step_size(const struct store_history *history, uint64_t needed)
 static void count_changes(struct retention_demand *demand, const struct store_history *history)
 {
     uint64_t added = history->used > demand->used ? history->used - demand->used : 0;
+    if (demand->copy_revision && history->refused_files != demand->refused_files) {
+        uint64_t attempts = (history->refused_files - demand->refused_files) * DEMAND_BYTES_MIN;
+        demand->superseded -= attempts < demand->superseded ? attempts : demand->superseded;
+        added = 0;
+    }
     if (history->live < demand->live) {
         uint64_t deleted = demand->live - history->live;
         uint64_t of_growth = deleted < demand->growth ? deleted : demand->growth;
@@ -112,25 +117,23 @@ void retention_observe(struct retention_demand *demand, const struct store_histo
     watch_for_copy(demand, history, now_ns);
     bool is_above_share = excess(history) > 0;
     bool is_counting = is_above_share || (demand->copy_revision && is_nearly_full(history));
-    bool is_refusing =
-        history->refused_files != demand->refused_files || history->used > history->limit;
-    if (is_counting && demand->is_counting)
-        count_changes(demand, history);
-    else
+    bool has_erased = demand->copy_revision && history->erased_floor != demand->erased_floor;
+    if (!is_counting || !demand->is_counting || has_erased)
         restart_count(demand);
+    else if (!demand->copy_revision || history->used <= history->limit)
+        count_changes(demand, history);
     /* An early count is kept only for steady writers. Until then it allows for their newest file. */
     uint64_t allowance = is_above_share ? 0 : free_bytes(history) / 2;
     if (!demand->is_above_share && demand->growth > demand->superseded + allowance)
         restart_count(demand);
     if (!is_above_share)
         demand->level = DEMAND_NONE;
-    demand->is_copy_refused =
-        demand->copy_revision && is_counting && (demand->is_copy_refused || is_refusing);
     demand->is_above_share = is_above_share;
     demand->is_counting = is_counting;
     demand->used = history->used;
     demand->live = history->live;
     demand->refused_files = history->refused_files;
+    demand->erased_floor = history->erased_floor;
 }
 
 /* Expired history goes first. Otherwise the step is sized for the largest need: that of a
@@ -145,7 +148,7 @@ struct retention_step retention_decide(const struct store_history *history,
     kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
     bool has_old = ages.day_old > floor;
     bool is_displaced =
-        is_nearly_full(history) && !demand->is_copy_refused &&
+        is_nearly_full(history) &&
         demand->level >= (has_old && !demand->copy_revision ? DEMAND_WRITES : DEMAND_STEADY);
     uint64_t lacks = lacking(history), above = is_displaced ? excess(history) : 0;
     uint64_t needed = lacks > above ? lacks : above;

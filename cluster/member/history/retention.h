@@ -54,16 +54,16 @@ struct retention_ages {
  * If live data has grown by a quarter of the quota within an hour, that may be a mistaken copy, which
  * must not cost the kept history (proto/quota_room.h). For another hour, all history counts as that of
  * the last day. Writers then have less space in which to prove steady, so the count begins as soon as
- * the quota is nearly full. Once a file has been refused, even they displace nothing in that hour: the
- * attempts of "cp -r" and the removal of the copy look just like them. */
+ * the quota is nearly full. The copy itself must not seem steady. So the count leaves out the attempts of
+ * "cp -r" at refused files, its folders beyond the limit, and what was erased during its removal. */
 struct retention_demand {
     uint64_t base_live; /* from which that growth counts, */
     int64_t base_ns;    /* and when it was observed */
     int64_t copy_ends_ns;
     kv_rev copy_revision; /* at which it was noticed; 0: no such hour is running */
-    bool is_copy_refused;
-    bool is_above_share, is_counting; /* these five: at the last observation */
+    bool is_above_share, is_counting; /* these six: at the last observation */
     uint64_t used, live, refused_files;
+    kv_rev erased_floor;
     uint64_t growth, superseded; /* bytes written: the net growth of live data, and the rest */
     enum { DEMAND_NONE, DEMAND_WRITES, DEMAND_STEADY } level;
 };

@@ -198,6 +198,19 @@ static void the_end_of_a_copy_is_no_demand(void **state)
     assert_int_equal(change(&idle, 0, 0), 0);
 }
 
+static void an_erased_part_of_a_copy_is_no_demand(void **state)
+{
+    (void)state;
+    struct observed store = {.history = sample(0, 90 * MIB), .now_ns = 1};
+    while (store.history.used + 2 * MIB < store.history.limit)
+        assert_int_equal(change(&store, 1, 0), 0);
+    assert_int_equal(change(&store, 0, 20), 0);
+    assert_int_not_equal(change(&store, 0, 0), 0); /* the retainer erases first */
+    store.history.used -= 20 * MIB;
+    store.history.erased_floor = store.history.revision;
+    assert_int_equal(change(&store, 0, 0), 0);
+}
+
 /* Only one of its files fits between the share of the history and the limit. */
 static void a_steady_writer_is_served_right_after_a_copy(void **state)
 {
@@ -205,6 +218,7 @@ static void a_steady_writer_is_served_right_after_a_copy(void **state)
     struct observed store = {.history = sample(0, 8 * MIB), .ages.day_old = 8000, .now_ns = 1};
     while (store.history.live < store.history.limit - 40 * MIB)
         assert_int_equal(change(&store, 1, 0), 0);
+    store.history.refused_files++;
     while (!change(&store, 7, 0) && !change(&store, 0, 7))
         assert_true(store.history.used + 7 * MIB <= store.history.limit);
 }
@@ -412,6 +426,7 @@ int main(void)
         cmocka_unit_test(refused_files_do_not_displace_the_last_day),
         cmocka_unit_test(a_copy_displaces_a_small_old_history_only_after_an_hour),
         cmocka_unit_test(the_end_of_a_copy_is_no_demand),
+        cmocka_unit_test(an_erased_part_of_a_copy_is_no_demand),
         cmocka_unit_test(a_steady_writer_is_served_right_after_a_copy),
         cmocka_unit_test(without_a_copy_writers_are_served_close_to_the_limit),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
