@@ -15,6 +15,7 @@
 /* A file stays if it is below both this part of the average, and this size. */
 #define SPARED_PARTS 16
 #define SPARED_BYTES_MAX ((uint64_t)64 * KIB)
+#define COPY_BYTES_MIN ((uint64_t)4 * KIB) /* less says nothing about the files of a copy */
 
 struct reading {
     struct history_source source; /* its arena is cleared for each change */
@@ -144,7 +145,7 @@ static bool is_burst(const struct reading *reading)
 {
     const struct short_lived_hour *hour = &reading->search->hour;
     uint64_t limit = reading->source.settings.quota_limit;
-    return hour->bytes > limit / SHORT_LIVED_BURST_PARTS || hour->copy_bytes > quota_margin(limit);
+    return hour->bytes > limit / SHORT_LIVED_BURST_PARTS || hour->copy_bytes > COPY_BYTES_MIN;
 }
 
 /* Returns true if the file of head is too small to be taken for a part of the copy. */

@@ -111,7 +111,6 @@ void store_history_get(struct store *store, struct store_history *ret)
     uint64_t keys;
     *ret = (struct store_history){
         .floor = store->floor,
-        .erased_floor = store->erased_floor,
         .since = store->floor_time,
         .reason = (enum kv_history_reason)store->reason_published,
         .overdraft = quota_overdraft(store->quota),

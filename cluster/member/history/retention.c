@@ -58,16 +58,27 @@ static kv_rev step_size(const struct store_history *history, uint64_t needed)
     return smaller(span, (wanted > least ? wanted : least) + 1);
 }
 
+static bool is_steady(const struct retention_demand *demand, const struct store_history *history)
+{
+    return demand->superseded > demand->growth && demand->superseded > free_bytes(history);
+}
+
+/* Takes back what a copy has left in the count: the bytes that were erased again, and more than the
+ * attempts at its refused files. */
+static void discount_copy(struct retention_demand *demand, const struct store_history *history)
+{
+    uint64_t freed = demand->used > history->used ? demand->used - history->used : 0;
+    uint64_t bytes = freed + (history->refused_files - demand->refused_files) * DEMAND_BYTES_MIN;
+    demand->superseded -= bytes < demand->superseded ? bytes : demand->superseded;
+    if (bytes && demand->level == DEMAND_STEADY && !is_steady(demand, history))
+        demand->level = DEMAND_WRITES;
+}
+
 /* Splits the bytes that were written since the last observation into growth of the live data,
  * and the rest, which has become history. Raises the level of demand by them (retention.h). */
 static void count_changes(struct retention_demand *demand, const struct store_history *history)
 {
     uint64_t added = history->used > demand->used ? history->used - demand->used : 0;
-    if (demand->copy_revision && history->refused_files != demand->refused_files) {
-        uint64_t attempts = (history->refused_files - demand->refused_files) * DEMAND_BYTES_MIN;
-        demand->superseded -= attempts < demand->superseded ? attempts : demand->superseded;
-        added = 0;
-    }
     if (history->live < demand->live) {
         uint64_t deleted = demand->live - history->live;
         uint64_t of_growth = deleted < demand->growth ? deleted : demand->growth;
@@ -81,9 +92,7 @@ static void count_changes(struct retention_demand *demand, const struct store_hi
     if (!added || demand->level == DEMAND_STEADY ||
         demand->growth + demand->superseded < DEMAND_BYTES_MIN)
         return;
-    bool is_steady =
-        demand->superseded > demand->growth && history->used + demand->superseded > history->limit;
-    demand->level = is_steady ? DEMAND_STEADY : DEMAND_WRITES;
+    demand->level = is_steady(demand, history) ? DEMAND_STEADY : DEMAND_WRITES;
 }
 
 static void watch_for_copy(struct retention_demand *demand, const struct store_history *history,
@@ -117,11 +126,12 @@ void retention_observe(struct retention_demand *demand, const struct store_histo
     watch_for_copy(demand, history, now_ns);
     bool is_above_share = excess(history) > 0;
     bool is_counting = is_above_share || (demand->copy_revision && is_nearly_full(history));
-    bool has_erased = demand->copy_revision && history->erased_floor != demand->erased_floor;
-    if (!is_counting || !demand->is_counting || has_erased)
+    if (!is_counting || !demand->is_counting)
         restart_count(demand);
     else if (!demand->copy_revision || history->used <= history->limit)
         count_changes(demand, history);
+    if (demand->copy_revision)
+        discount_copy(demand, history);
     /* An early count is kept only for steady writers. Until then it allows for their newest file. */
     uint64_t allowance = is_above_share ? 0 : free_bytes(history) / 2;
     if (!demand->is_above_share && demand->growth > demand->superseded + allowance)
@@ -133,7 +143,6 @@ void retention_observe(struct retention_demand *demand, const struct store_histo
     demand->used = history->used;
     demand->live = history->live;
     demand->refused_files = history->refused_files;
-    demand->erased_floor = history->erased_floor;
 }
 
 /* Expired history goes first. Otherwise the step is sized for the largest need: that of a

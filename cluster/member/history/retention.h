@@ -60,10 +60,9 @@ struct retention_demand {
     uint64_t base_live; /* from which that growth counts, */
     int64_t base_ns;    /* and when it was observed */
     int64_t copy_ends_ns;
-    kv_rev copy_revision; /* at which it was noticed; 0: no such hour is running */
-    bool is_above_share, is_counting; /* these six: at the last observation */
+    kv_rev copy_revision;             /* at which it was noticed; 0: no such hour is running */
+    bool is_above_share, is_counting; /* these five: at the last observation */
     uint64_t used, live, refused_files;
-    kv_rev erased_floor;
     uint64_t growth, superseded; /* bytes written: the net growth of live data, and the rest */
     enum { DEMAND_NONE, DEMAND_WRITES, DEMAND_STEADY } level;
 };

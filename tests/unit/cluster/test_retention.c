@@ -206,9 +206,12 @@ static void an_erased_part_of_a_copy_is_no_demand(void **state)
         assert_int_equal(change(&store, 1, 0), 0);
     assert_int_equal(change(&store, 0, 20), 0);
     assert_int_not_equal(change(&store, 0, 0), 0); /* the retainer erases first */
+    struct observed rewrites = store;
     store.history.used -= 20 * MIB;
-    store.history.erased_floor = store.history.revision;
     assert_int_equal(change(&store, 0, 0), 0);
+    assert_int_not_equal(change(&rewrites, 1, 1), 0);
+    rewrites.history.used -= MIB; /* a small erasure leaves the demand */
+    assert_int_not_equal(change(&rewrites, 0, 0), 0);
 }
 
 /* Only one of its files fits between the share of the history and the limit. */
