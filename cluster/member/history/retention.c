@@ -4,6 +4,7 @@
 #include "proto/quota_room.h"
 
 #define DEMAND_BYTES_MIN (4ULL * KIB) /* less may be a side effect of deleting */
+#define ATTEMPT_BYTES KIB             /* more than the history that a refused file leaves */
 
 static kv_rev smaller(kv_rev left, kv_rev right)
 {
@@ -63,14 +64,14 @@ static bool is_steady(const struct retention_demand *demand, const struct store_
     return demand->superseded > demand->growth && demand->superseded > free_bytes(history);
 }
 
-/* Takes back what a copy has left in the count: the bytes that were erased again, and more than the
- * attempts at its refused files. */
-static void discount_copy(struct retention_demand *demand, const struct store_history *history)
+/* Erasing a removed copy frees as much as it leaves in the count, so only further writes are steady. */
+static void correct_for_copy(struct retention_demand *demand, const struct store_history *history)
 {
+    uint64_t attempts = (history->refused_files - demand->refused_files) * ATTEMPT_BYTES;
     uint64_t freed = demand->used > history->used ? demand->used - history->used : 0;
-    uint64_t bytes = freed + (history->refused_files - demand->refused_files) * DEMAND_BYTES_MIN;
-    demand->superseded -= bytes < demand->superseded ? bytes : demand->superseded;
-    if (bytes && demand->level == DEMAND_STEADY && !is_steady(demand, history))
+    demand->superseded -= attempts < demand->superseded ? attempts : demand->superseded;
+    demand->superseded = freed > demand->superseded ? freed : demand->superseded;
+    if (demand->level == DEMAND_STEADY && !is_steady(demand, history))
         demand->level = DEMAND_WRITES;
 }
 
@@ -131,7 +132,7 @@ void retention_observe(struct retention_demand *demand, const struct store_histo
     else if (!demand->copy_revision || history->used <= history->limit)
         count_changes(demand, history);
     if (demand->copy_revision)
-        discount_copy(demand, history);
+        correct_for_copy(demand, history);
     /* An early count is kept only for steady writers. Until then it allows for their newest file. */
     uint64_t allowance = is_above_share ? 0 : free_bytes(history) / 2;
     if (!demand->is_above_share && demand->growth > demand->superseded + allowance)

@@ -55,7 +55,7 @@ struct retention_ages {
  * must not cost the kept history (proto/quota_room.h). For another hour, all history counts as that of
  * the last day. Writers then have less space in which to prove steady, so the count begins as soon as
  * the quota is nearly full. The copy itself must not seem steady. So the count leaves out the attempts of
- * "cp -r" at refused files, its folders beyond the limit, and what was erased during its removal. */
+ * "cp -r" at refused files and its folders beyond the limit, and the level can fall again. */
 struct retention_demand {
     uint64_t base_live; /* from which that growth counts, */
     int64_t base_ns;    /* and when it was observed */

@@ -214,6 +214,20 @@ static void an_erased_part_of_a_copy_is_no_demand(void **state)
     assert_int_not_equal(change(&rewrites, 0, 0), 0);
 }
 
+static void a_writer_of_temporary_files_is_steady_despite_erasures(void **state)
+{
+    (void)state;
+    struct observed store = {.history = sample(0, 40 * MIB), .now_ns = 1};
+    while (store.history.used + 25 * MIB < store.history.limit)
+        assert_int_equal(change(&store, 1, 0), 0);
+    for (int round = 0; !change(&store, 20, 0); round++) {
+        assert_true(round < 5);
+        (void)change(&store, 0, 20);
+        store.history.used -= 20 * MIB;
+        retention_observe(&store.demand, &store.history, store.now_ns);
+    }
+}
+
 /* Only one of its files fits between the share of the history and the limit. */
 static void a_steady_writer_is_served_right_after_a_copy(void **state)
 {
@@ -430,6 +444,7 @@ int main(void)
         cmocka_unit_test(a_copy_displaces_a_small_old_history_only_after_an_hour),
         cmocka_unit_test(the_end_of_a_copy_is_no_demand),
         cmocka_unit_test(an_erased_part_of_a_copy_is_no_demand),
+        cmocka_unit_test(a_writer_of_temporary_files_is_steady_despite_erasures),
         cmocka_unit_test(a_steady_writer_is_served_right_after_a_copy),
         cmocka_unit_test(without_a_copy_writers_are_served_close_to_the_limit),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
