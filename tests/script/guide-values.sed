@@ -25,8 +25,6 @@ s/\b(pid:?|process) [0-9]+/\1 <pid>/g
 s/\b(revisions?) [0-9]+ to [0-9]+/\1 <n> to <n>/g
 s/(\b|_)(revision|term|index)(:? |":"?)[0-9]+/\1\2\3<n>/g
 s/Z_r[0-9]+/Z_r<n>/g
-# A member can stop before it learns that its last few entries are committed.
-s/^later entries: [0-9],/later entries: <few>,/
 s/(concordfs (undo|wait|restore)) [0-9]+/\1 <n>/g
 s/(--session) [0-9]+\.\.[0-9]+ [0-9]+/\1 <n>..<n> <n>/g
 

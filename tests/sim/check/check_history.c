@@ -241,15 +241,12 @@ static void check_txn(struct world *world, const struct operation *operation,
 }
 
 /* A member whose disk is full, or that knows of the alarm, refuses what needs room before it proposes it: such
- * a request never had a number. These clients meet that only once a disk was full, or for the level, since all
- * that they ask is valid. That it left no trace is check_tag's. */
+ * a request never had a number. It is the only refusal of that kind that these clients can meet, since all
+ * that they ask is valid; and only once a disk was full. That it left no trace is check_tag's. */
 static bool was_refused_unproposed(const struct world *world, const struct operation *operation)
 {
     const struct kv_request *request = &operation->request;
     bool needs_room = request->kind == KV_TXN || request->kind == KV_LEASE_GRANT || request->kind == KV_HISTORY_CHANGE;
-    if (operation->code == ERR_READ_ONLY) /* under an older leader: cluster/member/upgrade.h */
-        return request->number == 0 && operation->cluster_level < LEVEL_SERVED &&
-               PARAM(world->params, old);
     if (operation->kind == OP_ERASE)    /* it needs no room, but a level */
         return operation->code == ERR_NOT_CAPABLE && request->number == 0 && operation->cluster_level < LEVEL_ERASURES;
     return operation->code == ERR_NO_SPACE && needs_room && request->number == 0 &&
