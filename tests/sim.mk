@@ -88,6 +88,8 @@ DIRECTED_LDADD = libsimcluster.a $(tests_unit_cluster_test_forming_LDADD)
 
 UNIT += tests/unit/cluster/test_catching_up
 tests_unit_cluster_test_catching_up_LDADD = $(DIRECTED_LDADD)
+UNIT += tests/unit/cluster/test_low_level
+tests_unit_cluster_test_low_level_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_elections
 tests_unit_cluster_test_elections_LDADD = $(DIRECTED_LDADD)

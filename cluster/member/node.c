@@ -72,7 +72,7 @@ static unsigned first_level(struct store *store)
     unsigned level = store_applied(store) ? LEVEL_KNOWN : LEVEL_FIRST;
     store_configuration(store, &encoded);
     if (membership_decode(buf_bytes(&encoded), &old, NULL) == ERR_OK && old.level >= LEVEL_MOUNTS)
-        level = level_pin_limit(store, old.level, LEVEL_KNOWN);
+        level_pin_limit(store, old.level, LEVEL_KNOWN, &level);
     membership_release(&old);
     buf_release(&encoded);
     return level;

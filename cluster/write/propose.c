@@ -367,7 +367,7 @@ static bool is_refused(const struct proposer *proposer, const struct kv_request 
 static void refuse(struct proposer *proposer, struct kv_request *request)
 {
     proposer_done(proposer, request,
-                  err_set(&request->err, ERR_READ_ONLY, "%s", proposer->refusal));
+                  err_set(&request->err, proposer->refusal_code, "%s", proposer->refusal));
 }
 
 static enum err_code fill_batch(struct proposer *proposer, struct raft *raft, int64_t now_ns,
@@ -619,10 +619,12 @@ static void expire_list(struct proposer *proposer, struct list *list, size_t *co
             continue;
         list_remove(link);
         (*count)--;
-        if (is_refused(proposer, request_of(link)))
-            refuse(proposer, request_of(link));
+        struct kv_request *request = request_of(link);
+        if (is_refused(proposer, request) &&
+            (proposer->refuses_at_once || request->submitted_ns >= proposer->refusal_since_ns))
+            refuse(proposer, request);
         else
-            proposer_done(proposer, request_of(link), code);
+            proposer_done(proposer, request, code);
     }
 }
 

@@ -63,9 +63,11 @@ struct proposer {
     kv_time last_stamp;
     unsigned level;                     /* whose rules new entries may use (proto/level.h) */
     bool awaits_level;   /* it is about to rise to LEVEL_SERVED (cluster/member/upgrade.h) */
-    const char *refusal; /* if set, requests are not proposed, and get READ_ONLY with this text, */
+    const char *refusal; /* if set, requests are not proposed, and fail with this text */
+    enum err_code refusal_code;                       /* and this code, */
     bool (*admits)(const struct kv_request *request); /* unless this returns true */
-    bool refuses_at_once;                             /* else at their deadline */
+    bool refuses_at_once;                             /* else at their deadline, */
+    int64_t refusal_since_ns;                         /* if they were submitted from then on */
     const char *host;                   /* the member's name, for notes (proto/author.h); NULL: none are written */
     struct list answered;               /* kv_requests whose done is to be called, in order */
     const struct pending *pending;      /* what need not be repeated; NULL: everything is */

@@ -8,7 +8,7 @@
 
 static_assert(LEVEL_SERVED == 8, "level_problem names it");
 
-unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted)
+bool level_pin_limit(struct store *store, unsigned current, unsigned wanted, unsigned *ret)
 {
     struct kv_range range = {.key = BYTES_LITERAL(LEVEL_PIN_KEY)};
     struct kv_range_result found;
@@ -17,12 +17,13 @@ unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted)
     kv_rev revision;
     uint64_t limit = wanted;
     CHECK(current <= wanted);
-    bool is_known = store_range(store, &range, &arena, &found, &revision, &ignored) == ERR_OK &&
-                    (!found.count || units_count(found.items[0].value, &limit));
+    bool is_read = store_range(store, &range, &arena, &found, &revision, &ignored) == ERR_OK;
+    bool is_known = is_read && (!found.count || units_count(found.items[0].value, &limit));
     arena_release(&arena);
     if (!is_known || limit < current)
-        return current;
-    return limit < wanted ? (unsigned)limit : wanted;
+        limit = current;
+    *ret = limit < wanted ? (unsigned)limit : wanted;
+    return is_read;
 }
 
 unsigned level_served_by(const struct common *common)
@@ -36,12 +37,6 @@ bool level_store_is_current(const struct common *common)
            store_applied_term(common->store) == raft_current_term(common->raft);
 }
 
-static bool is_pinned(const struct common *common)
-{
-    unsigned level = common->membership.level, served = level_served_by(common);
-    return !common_store_is_held(common) && level_pin_limit(common->store, level, served) < served;
-}
-
 static bool has_older_leader(const struct common *common)
 {
     struct peer_status leader;
@@ -52,9 +47,12 @@ static bool has_older_leader(const struct common *common)
 
 enum level_state level_state_of(const struct common *common)
 {
-    if (common->membership.level >= level_served_by(common))
+    unsigned level = common->membership.level, served = level_served_by(common), limit = served;
+    if (level >= served)
         return LEVEL_STATE_SERVING;
-    if (is_pinned(common))
+    if (!common_store_is_held(common) && !level_pin_limit(common->store, level, served, &limit))
+        return LEVEL_STATE_UNREADABLE;
+    if (limit < served)
         return LEVEL_STATE_HELD;
     return has_older_leader(common) ? LEVEL_STATE_UNSURE : LEVEL_STATE_RISING;
 }
@@ -68,6 +66,9 @@ const char *level_problem(enum level_state state)
         return "the feature level is still below 8, so nothing can be saved here: let an upgraded "
                "voter lead with \"concordfs member transfer NAME\", or remove the members that are "
                "gone";
+    if (state == LEVEL_STATE_UNREADABLE)
+        return "the feature level is still below 8, and this member cannot read its store, so "
+               "nothing can be saved here: see \"concordfs status\"";
     return NULL;
 }
 

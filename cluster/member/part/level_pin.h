@@ -15,9 +15,10 @@
 
 #define LEVEL_PIN_KEY KV_PIN_PREFIX "level"
 
-/* Returns the highest level from current to wanted that the setting in store allows. If the setting
- * cannot be read or is not a number, that is current, because a rise cannot be undone. */
-unsigned level_pin_limit(struct store *store, unsigned current, unsigned wanted);
+/* Sets ret to the highest level from current to wanted that the setting in store allows. If the
+ * setting is not a number or cannot be read, that is current, because a rise cannot be undone.
+ * Returns false if it cannot be read, so that it may not even exist. */
+bool level_pin_limit(struct store *store, unsigned current, unsigned wanted, unsigned *ret);
 
 /* Returns LEVEL_SERVED, except for the members of tests that write the logs of old releases. */
 unsigned level_served_by(const struct common *common);
@@ -27,7 +28,13 @@ unsigned level_served_by(const struct common *common);
 bool level_store_is_current(const struct common *common);
 
 /* cluster/member/upgrade.h says what a member does in each state. */
-enum level_state { LEVEL_STATE_SERVING, LEVEL_STATE_RISING, LEVEL_STATE_UNSURE, LEVEL_STATE_HELD };
+enum level_state {
+    LEVEL_STATE_SERVING,
+    LEVEL_STATE_RISING,
+    LEVEL_STATE_UNSURE,
+    LEVEL_STATE_UNREADABLE,
+    LEVEL_STATE_HELD
+};
 
 /* Returns the state as far as this member has applied the log. */
 enum level_state level_state_of(const struct common *common);
