@@ -630,7 +630,9 @@ static void expire_list(struct proposer *proposer, struct list *list, size_t *co
 
 int64_t proposer_expire(struct proposer *proposer, int64_t now_ns, int64_t progress_ns, bool has_leader)
 {
-    enum err_code code = has_leader ? ERR_BUSY : ERR_NO_LEADER;
+    /* Below the level, a request has waited for a leader that raises it, not for other requests. */
+    bool lacks_level = proposer->awaits_level || proposer->refusal;
+    enum err_code code = has_leader && !lacks_level ? ERR_BUSY : ERR_NO_LEADER;
     struct expiry expiry = {now_ns, progress_ns, INT64_MAX};
     expire_list(proposer, &proposer->waiting, &proposer->waiting_count, code, &expiry);
     expire_list(proposer, &proposer->crowded, &proposer->crowded_count, code, &expiry);

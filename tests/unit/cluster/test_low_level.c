@@ -107,7 +107,7 @@ static void a_write_that_waited_for_an_election_may_be_repeated(void **state)
     AWAIT(host->node->upgrade.state == LEVEL_STATE_UNSURE, RISE_NS);
     assert_non_null(early.request.owner);
     submit(host, &late);
-    assert_err(await_code(&early), BUSY);
+    assert_err(await_code(&early), NO_LEADER);
     assert_err(await_code(&late), READ_ONLY);
 }
 
