@@ -35,6 +35,8 @@ fails_with "$remedy" on_b del --prefix .concordfs/pin/level
 fails_with "$remedy" on_b member invite
 fails_with "$remedy" on_b member demote c
 fails_with "needs feature level 8, but the cluster has 5" on_b undo "$before"
+fails_with 'needs feature level 9, but the cluster has 5.*delete the key ".concordfs/pin/level"' \
+    "$program" erase --yes "$mnt/serves"
 fails_with "needs feature level 8, but the cluster has 5" "$program" upgrade "$mnt"
 is "the revision" "$(cat "$mnt/.fs/revision")" "$before"
 ends 0 on_b snapshot save "$work/backup"

@@ -113,8 +113,8 @@ static enum err_code read_plan(struct erase_command *command, struct plan *ret, 
                        arena_text(arena, bytes_of_text(err->text)));
     if (code == ERR_INVALID && strstr(err->text, "unknown kind"))
         return err_set(err, ERR_NOT_CAPABLE,
-                       "the member runs an older program: upgrade it, or use \"concordfs compact "
-                       "--scrub\"");
+                       "the member runs an older program: upgrade it, or delete the history of all "
+                       "files with \"concordfs compact --scrub\"");
     if (code)
         return code;
     *ret = (struct plan){.pins = ARENA_NEW_ARRAY(arena, struct history_pin, result.count),
@@ -318,8 +318,6 @@ static enum err_code check(struct erase_command *command, const struct plan *pla
 {
     struct client *client = &command->invocation.client;
     enum err_code code = client_require_level(client, LEVEL_ERASURES, "an erasure", err);
-    if (code == ERR_NOT_CAPABLE)
-        return err_set(err, code, LEVEL_ERASURES_NEEDED);
     if (!code)
         code = scrub_hosts_find_needed(client, &command->needed, &command->need, err);
     return code ? code : check_hosts(command, &plan->erasure, err);
