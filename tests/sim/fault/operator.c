@@ -6,6 +6,7 @@
 
 #include "cluster/member/node_internal.h"
 #include "proto/base/mem.h"
+#include "proto/level.h"
 #include "tests/sim/check/checks.h"
 
 #define NOBODY (WORLD_HOSTS_MAX + 1)     /* no host gets this number */
@@ -318,15 +319,17 @@ void operator_change_two(struct world *world)
     uint64_t out = state->voters.ids[faults_below(world, state->voters.count)];
     if (!is_sound(world, in) || !may_remove(world, membership, out))
         return;
-    submit(
-        world,
-        &(struct raft_conf_change){
-            .transition = (enum raft_transition)faults_below(world, 3),
-            .count = 2,
-            .changes = {{RAFT_CHANGE_ADD_VOTER, in},
-                        {faults_below(world, 2) ? RAFT_CHANGE_REMOVE : RAFT_CHANGE_ADD_LEARNER, out}},
-        },
-        (struct purpose){.kind = WORLD_joint_changes});
+    /* No release makes a joint configuration that must be left by hand. The level cannot rise in one. */
+    bool may_be_explicit = membership->level >= LEVEL_SERVED;
+    submit(world,
+           &(struct raft_conf_change){
+               .transition = (enum raft_transition)faults_below(world, may_be_explicit ? 3 : 2),
+               .count = 2,
+               .changes = {{RAFT_CHANGE_ADD_VOTER, in},
+                           {faults_below(world, 2) ? RAFT_CHANGE_REMOVE : RAFT_CHANGE_ADD_LEARNER,
+                            out}},
+           },
+           (struct purpose){.kind = WORLD_joint_changes});
 }
 
 /* It is heard and hears nothing: a leader that hands over like that does not know that it did. */
