@@ -181,3 +181,21 @@ int64_t write_on(struct sim_host *host)
     return call(host,
                 (struct kv_request){.kind = KV_TXN, .txn = {.success = &put, .success_count = 1}});
 }
+
+static void on_put(struct kv_request *request, enum err_code code)
+{
+    struct put *put = container_of(request, struct put, request);
+    put->is_done = true;
+    put->code = code;
+    kv_request_release(request);
+}
+
+void submit_put(struct put *put, struct sim_host *host, struct kv_put what, int timeout_ms)
+{
+    *put = (struct put){.op = {.kind = KV_OP_PUT, .put = what},
+                        .request = {.kind = KV_TXN,
+                                    .txn = {.success = &put->op, .success_count = 1},
+                                    .timeout_ms = timeout_ms,
+                                    .done = on_put}};
+    kv_submit(node_kv(host->node), &put->request);
+}

@@ -64,4 +64,15 @@ int64_t call(struct sim_host *host, struct kv_request request);
 /* Likewise, a small put. */
 int64_t write_on(struct sim_host *host);
 
+/* A put that may fail. Make it static, because the teardown ends a request that is still open. */
+struct put {
+    struct kv_op op;
+    struct kv_request request;
+    bool is_done;
+    enum err_code code;
+};
+
+/* Returns without waiting for the result. */
+void submit_put(struct put *put, struct sim_host *host, struct kv_put what, int timeout_ms);
+
 #endif

@@ -69,26 +69,9 @@ static void damage_table(const struct sim_host *host)
     buf_release(&row);
 }
 
-struct put {
-    struct kv_request request;
-    struct kv_op op;
-    enum err_code code;
-};
-
-static void on_done(struct kv_request *request, enum err_code code)
-{
-    container_of(request, struct put, request)->code = code;
-    kv_request_release(request);
-}
-
 static void submit(struct sim_host *host, struct put *put)
 {
-    put->op = (struct kv_op){.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/key")};
-    put->request = (struct kv_request){.kind = KV_TXN,
-                                       .txn = {.success = &put->op, .success_count = 1},
-                                       .timeout_ms = TIMEOUT_MS,
-                                       .done = on_done};
-    kv_submit(node_kv(host->node), &put->request);
+    submit_put(put, host, (struct kv_put){.key = BYTES_LITERAL("/key")}, TIMEOUT_MS);
 }
 
 static enum err_code await_code(struct put *put)
@@ -101,7 +84,7 @@ static void a_write_that_waited_for_an_election_may_be_repeated(void **state)
 {
     (void)state;
     struct sim_host *host = upgrade_one();
-    static struct put early, late; /* they outlive a failed assertion */
+    static struct put early, late;
     submit(host, &early);
     start_others(LEVEL_SERVED);
     AWAIT(host->node->upgrade.state == LEVEL_STATE_UNSURE, RISE_NS);

@@ -5,36 +5,15 @@
 
 #define LARGE_BYTES ((size_t)100 * KIB)
 
-struct put {
-    struct kv_op op;
-    struct kv_request request;
-    bool is_done;
-    enum err_code code;
-};
-
 /* own is the follower's put that a test observes, and other is any other traffic. They are static,
  * because the teardown ends the requests that are still open. */
 static struct put own, other;
 
-static void on_put(struct kv_request *request, enum err_code code)
-{
-    struct put *put = container_of(request, struct put, request);
-    put->is_done = true;
-    put->code = code;
-    kv_request_release(request);
-}
-
 static void begin_put(struct put *put, struct sim_host *host, const char *key, size_t size)
 {
     static const uint8_t zeros[LARGE_BYTES];
-    *put = (struct put){
-        .op = {.kind = KV_OP_PUT,
-               .put = {bytes_of_text(key), bytes_of(zeros, size), .want_previous = true}},
-        .request = {.kind = KV_TXN,
-                    .txn = {.success = &put->op, .success_count = 1},
-                    .timeout_ms = 60000,
-                    .done = on_put}};
-    kv_submit(node_kv(host->node), &put->request);
+    struct kv_put what = {bytes_of_text(key), bytes_of(zeros, size), .want_previous = true};
+    submit_put(put, host, what, 60000);
 }
 
 static int64_t version_of(const char *key)
