@@ -1,6 +1,6 @@
 # concordfs: one directory that every host agrees on.
 AC_PREREQ([2.69])
-AC_INIT([concordfs], [2.0.0])
+AC_INIT([concordfs], [2.1.0])
 AC_CONFIG_SRCDIR([proto/base/err.h])
 AC_CONFIG_AUX_DIR([.])
 AC_CONFIG_HEADERS([config.h])

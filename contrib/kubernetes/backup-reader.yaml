@@ -12,7 +12,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: reader
-      image: localhost/concordfs:2.0.0
+      image: localhost/concordfs:2.1.0
       command: [sh, -c, "trap exit TERM; sleep 3650d & wait"]
       resources:
         requests: {cpu: 10m, memory: 32Mi}

@@ -85,7 +85,7 @@ spec:
                 - {name: backups, mountPath: /backups}
           containers:
             - name: verify
-              image: localhost/concordfs:2.0.0
+              image: localhost/concordfs:2.1.0
               env:
                 - {name: KEEP, value: "14"}
               command:

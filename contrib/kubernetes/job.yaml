@@ -16,7 +16,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: fetch
-          image: localhost/concordfs:2.0.0
+          image: localhost/concordfs:2.1.0
           args: [sync, --once, --join, /secret/invitation, --data, /state, /config]
           resources: &small
             requests: {cpu: 10m, memory: 32Mi}
@@ -31,7 +31,7 @@ spec:
       containers:
         # Put your program here.
         - name: report
-          image: localhost/concordfs:2.0.0
+          image: localhost/concordfs:2.1.0
           command: [sh, -c, "ls /config"]
           resources: *small
           securityContext: *restricted

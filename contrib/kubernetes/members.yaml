@@ -58,7 +58,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: concordfs}
       containers:
         - name: member
-          image: localhost/concordfs:2.0.0
+          image: localhost/concordfs:2.1.0
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

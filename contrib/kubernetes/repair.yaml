@@ -14,7 +14,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: repair
-      image: localhost/concordfs:2.0.0
+      image: localhost/concordfs:2.1.0
       command: [sh, -c, "trap exit TERM; sleep 3650d & wait"]
       resources:
         requests: {cpu: 100m, memory: 512Mi}

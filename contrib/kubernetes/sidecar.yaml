@@ -33,7 +33,7 @@ spec:
         # Installs the files before the application starts. It runs again after a reboot of the node, and must not use the
         # commands that the sidecar has left in /state.
         - name: fetch
-          image: localhost/concordfs:2.0.0
+          image: localhost/concordfs:2.1.0
           args: [sync, --once, --forget-commands, --join, /secret/invitation, --data, /state, /config]
           resources: &small
             requests: {cpu: 10m, memory: 32Mi}
@@ -48,7 +48,7 @@ spec:
             - {name: tmp, mountPath: /tmp}
         # Keeps them current.
         - name: sync
-          image: localhost/concordfs:2.0.0
+          image: localhost/concordfs:2.1.0
           restartPolicy: Always
           args:
             - sync
