@@ -62,10 +62,11 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/released/37763fe.tar.xz tests/released/f22810d.tar.xz tests/released/07ce177c.tar.xz \
 	tests/released/13e14e7b.tar.xz tests/released/9fc1aeb6.tar.xz \
 	tests/released/74dea5a2.tar.xz tests/released/bc36dc3f.tar.xz tests/released/308b9fe1.tar.xz \
-	tests/released/64a29e46.tar.xz tests/released/7e4bf599.tar.xz \
+	tests/released/64a29e46.tar.xz tests/released/7e4bf599.tar.xz tests/released/c5fe36db.tar.xz \
+	tests/released/erased/c5fe36db.tar.xz tests/released/write-erased \
 	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop tests/mount/crash-erasures.sh \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
-	tests/mount/upgrade-low-level tests/mount/upgrade-rollout \
+	tests/mount/upgrade-low-level tests/mount/upgrade-quota tests/mount/upgrade-rollout \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
 	tests/mount/namespaces.py tests/mount/claim.py tests/mount/connections.py tests/mount/kept.py \
 	tests/mount/permissions.py tests/mount/shared_maps.py
@@ -102,7 +103,7 @@ power-soak: all tests/mount/ledger tests/lossy/lossy-restore $(check_DATA)
 # make upgrade-check: members and clients of this program in one cluster with those of 0.8, the oldest release that it
 # serves, and of the previous release. The old programs are built from the history, once. RELEASES=COMMIT selects
 # another; OLD_CONCORDFS=/path/to/concordfs names an existing one.
-RELEASES = 9fc1aeb6 7e4bf599
+RELEASES = 9fc1aeb6 c5fe36db
 OLD_CONCORDFS = $(RELEASES:%=released-%/concordfs)
 upgrade_test = CI=true $(unhurried)
 EXTRA_DIST += tests/released/build
@@ -123,6 +124,7 @@ upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS) upgrade-check-certificate
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-low-level $$old && \
+	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-quota $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-rollout $$old && \
 	  $(upgrade_test) $(SHELL) $(srcdir)/tests/mount/upgrade-sync $$old || exit 1; \
 	done

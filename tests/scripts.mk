@@ -191,6 +191,7 @@ SHORT_TESTS = \
 	tests/mount/60-mounted-backup.sh \
 	tests/mount/61-held-level.sh \
 	tests/mount/61-names.sh \
+	tests/mount/61-released-erased.sh \
 	tests/mount/65-large.sh \
 	tests/mount/67-signals.sh \
 	tests/mount/68-boot.sh \

@@ -54,6 +54,20 @@ check_files() {
     check_history "$(cat "$work/$release/rev")"
 }
 
+# The file dump exists from release 2.0 on.
+is_from_2_0() { grep -q '^dump|' "$work/$release/now.txt"; }
+
+check_level_9() {
+    ends 0 "$program" log --json "$mnt/leak"
+    erased=$(sed -n 's/^{"revision":\([0-9]*\),.*"erasure":{"revision":.*/\1/p' "$work/out")
+    fails_with "No data available" cat "$mnt/.snapshot/$erased/leak"
+    ends 0 "$program" rollout status "$mnt/site"
+    holds "$release, $state: the policy" "$(cat "$work/out")" "max parallel 2"
+    ends 0 grep '^paused: /site/ by root@.*: freeze$' "$mnt/.fs/status"
+    ends 0 concordfs host invitations
+    holds "$release, $state: the credentials" "$(cat "$work/out")" "preview  /site/  read-only"
+}
+
 check_mounted_backup() {
     state="mounted backup"
     ends 0 "$program" snapshot mount "$work/$release/backup" "$mnt"
@@ -103,7 +117,9 @@ check_sync_client() {
     is "$release: the synced files after a start without a cluster" "$(list_inodes)" "$inodes"
     silent "$release: warnings of the sync client" sed '/cannot connect/d; /: syncing /d; /: admin: .*: stop$/d' "$work/$release/sync/log"
     # Without its manifest, it would take the files over, and keep copies.
-    is "$release: the state of the sync client" "$(cd "$work/$release/sync/sync" && echo *)" "manifest objects trees"
+    parts="manifest objects trees"
+    ! is_from_2_0 || parts="digests $parts"
+    is "$release: the state of the sync client" "$(cd "$work/$release/sync/sync" && echo *)" "$parts"
     (cd "$synced" && rm blob conf large link)
     start_sync
     stop_sync
@@ -112,6 +128,7 @@ check_sync_client() {
 
     start_sync
     until_true "$release: the sync client connects" is_sync_applied
+    ! is_from_2_0 || ends 0 "$program" rollout resume "$mnt/site"
     mv "$mnt/site/blob" "$mnt/site/conf"
     until_true "$release: the sync client follows a rollout" diff_synced
     is "$release: the local file" "$(cat "$synced/local")" mine
@@ -145,6 +162,7 @@ check_release() { # ARCHIVE
             silent "$release, $state: other state that differs" diff "$work/more" "$work/$release/more.txt"
         fi
         [ ! -d "$work/$release/sync" ] || check_sync_record
+        ! is_from_2_0 || check_level_9
         echo new >"$mnt/new" || wrong "$release, $state: nothing can be saved"
         stop_mount
         start_mount
