@@ -1,6 +1,7 @@
 #!/bin/sh
 # Release 2.0 erased a removed copy by itself when the quota was full. Its stores and backups with such versions open
 # whole, and the history commands say what is missing (tests/released/README.md).
+# shellcheck disable=SC2317  # the assertions call functions
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/../released/list.sh"
 unset CONCORDFS_TEST_SMALL_SEGMENTS
