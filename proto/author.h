@@ -46,7 +46,6 @@ struct author {
     uint32_t session;
     /* The marked save that this revision continues or finishes (fs/open/mark.h), or 0. */
     kv_rev continues;
-    bool is_refusal; /* the revision removes a new file for which there was no space */
 };
 
 struct note_rename {
@@ -80,7 +79,5 @@ void note_encode(const struct note *note, struct buf *ret);
 /* Returns false if from is malformed. Unknown fields are skipped. ret borrows from from, and its
  * renames live in arena. */
 bool note_decode(struct bytes from, struct arena *arena, struct note *ret) MUST_USE;
-/* Returns author.is_refusal of an encoded note. */
-bool note_is_refusal(struct bytes encoded);
 
 #endif

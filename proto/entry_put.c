@@ -49,7 +49,8 @@ struct blob *entry_put_encode(const struct entry_request *request)
                   wire_some_fixed64_size(ENTRY_TIME, (uint64_t)request->time) +
                   (request->has_client ? wire_bytes_size(ENTRY_CLIENT, client_size(&request->client)) : 0) +
                   wire_some_bytes_size(ENTRY_AUTHOR, request->author.size) +
-                  wire_bytes_size(ENTRY_PUT, inner);
+                  wire_bytes_size(ENTRY_PUT, inner) +
+                  wire_some_u64_size(ENTRY_QUOTA_BASE, request->quota_base);
     struct blob *payload = blob_new(ENTRY_STAMP_SIZE + size);
     put_le64(payload->data, 0);
     uint8_t *to = payload->data + ENTRY_STAMP_SIZE;
@@ -68,6 +69,7 @@ struct blob *entry_put_encode(const struct entry_request *request)
     to = wire_write_some_u64(to, PUT_PREV_KV, put->want_previous);
     to = wire_write_some_u64(to, PUT_IGNORE_VALUE, put->ignore_value);
     to = wire_write_some_u64(to, PUT_IGNORE_LEASE, put->ignore_lease);
+    to = wire_write_some_u64(to, ENTRY_QUOTA_BASE, request->quota_base);
     CHECK(to == payload->data + payload->size);
     return payload;
 }

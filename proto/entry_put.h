@@ -7,7 +7,7 @@
 
 #include "proto/kv_pb.h"
 
-enum { ENTRY_TIME = 5, ENTRY_CLIENT = 6, ENTRY_AUTHOR = 8 }; /* numbers of the fields of an EntryRequest */
+enum { ENTRY_TIME = 5, ENTRY_CLIENT = 6, ENTRY_AUTHOR = 8, ENTRY_QUOTA_BASE = 41 }; /* fields of an EntryRequest */
 
 /* Whether the request is a txn of one put and nothing else. */
 bool entry_put_is(const struct entry_request *request);

@@ -355,6 +355,7 @@ struct blob *entry_request_encode(const struct entry_request *request)
     message.author = binary(request->author);
     message.publisher = request->publisher.id;
     message.publisher_token = request->publisher.token;
+    message.quota_base = request->quota_base;
     if (request->has_client)
         client_build(arena, &request->client, &message);
     entry_build(arena, request, &message);
@@ -849,6 +850,7 @@ static enum err_code entry_decode(struct decoder *decoder, struct bytes from,
         case 7: ret->lease_owner = wire_u64(c, f); break;
         case 9: ret->publisher.id = wire_u64(c, f); break;
         case 40: ret->publisher.token = wire_u64(c, f); break;
+        case ENTRY_QUOTA_BASE: ret->quota_base = wire_u64(c, f); break;
         case ENTRY_AUTHOR:
             ret->author = wire_bytes(c, f);
             c->failed |= ret->author.size > AUTHOR_ENCODED_MAX;

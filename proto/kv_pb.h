@@ -58,6 +58,7 @@ struct entry_request {
     };
     struct bytes author;        /* the start of the revision's note (author.h); empty: it gets none. From LEVEL_MOUNTS on */
     struct kv_publisher publisher;  /* from LEVEL_GENERATIONS on */
+    uint64_t quota_base;        /* as the proposing member counts it (mvcc/index/quota.h). From LEVEL_HISTORY_SPACE on */
     uint64_t compacted_bytes;
     bool alarm_raised;
     uint64_t default_quota;

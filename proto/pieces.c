@@ -61,3 +61,13 @@ uint64_t piece_list_size(struct bytes list)
     }
     return cursor.list.failed ? 0 : cursor.end;
 }
+
+uint64_t piece_list_hole_bytes(struct bytes list)
+{
+    struct piece_cursor cursor = {.list = cursor_of(list)};
+    struct piece_extent extent;
+    uint64_t sum = 0;
+    while (piece_cursor_next(&cursor, &extent))
+        sum += extent.id ? 0 : extent.size;
+    return sum;
+}

@@ -50,5 +50,7 @@ struct piece_cursor {
 bool piece_cursor_next(struct piece_cursor *cursor, struct piece_extent *ret);
 /* Returns the size of the value that list describes; 0 if it is malformed. */
 uint64_t piece_list_size(struct bytes list);
+/* Returns how many of those bytes are in runs of zeros. */
+uint64_t piece_list_hole_bytes(struct bytes list);
 
 #endif

@@ -206,11 +206,13 @@ void status_write_ids(const struct status_writer *to, uint64_t cluster_id, uint6
                         leader_id);
 }
 
-void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t limit)
+void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t files,
+                        uint64_t limit)
 {
-    status_write_format(to, STATUS_QUOTA, "%" PRIu64 " of %" PRIu64 " bytes", used, limit);
+    status_write_format(to, STATUS_QUOTA, "%" PRIu64 " of %" PRIu64 " bytes", files, limit);
     status_write_number(to, STATUS_QUOTA_USED, used);
     status_write_number(to, STATUS_QUOTA_LIMIT, limit);
+    status_write_number(to, STATUS_HISTORY_BYTES, used > files ? used - files : 0);
 }
 
 void status_write_log(const struct status_writer *to, uint64_t term, uint64_t index,

@@ -119,7 +119,8 @@ void status_write_flag(const struct status_writer *to, enum status_key key, bool
 /* Three lines. leader_id 0: there is none. */
 void status_write_ids(const struct status_writer *to, uint64_t cluster_id, uint64_t member_id,
                       uint64_t leader_id);
-void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t limit);
+void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t files,
+                        uint64_t limit);
 /* Four lines: term, index, applied and lag. The lag is the distance from applied to newest, the
  * last entry that any member is known to have. */
 void status_write_log(const struct status_writer *to, uint64_t term, uint64_t index,

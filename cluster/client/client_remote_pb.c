@@ -196,7 +196,8 @@ static void write_status(const struct status_writer *to, const char *endpoint,
     status_write_ids(to, view->header.cluster_id, view->header.member_id, status->leader);
     status_write_flag(to, STATUS_QUORUM, status->leader != 0, status->leader ? "yes" : "lost");
     status_write_number(to, STATUS_REVISION, (uint64_t)view->header.revision);
-    status_write_quota(to, (uint64_t)status->dbsize, (uint64_t)status->dbsizequota);
+    status_write_quota(to, (uint64_t)status->dbsize, (uint64_t)status->dbsizeinuse,
+                       (uint64_t)status->dbsizequota);
     status_write_log(to, status->raftterm, status->raftindex, status->raftappliedindex,
                      status->raftindex);
     write_members(to, view, "member ");

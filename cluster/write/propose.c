@@ -227,6 +227,7 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
         .lowest_open = proposer->lowest_open,
         .privileged = request->privileged,
         .publisher = request->publisher,
+        .quota_base = proposer->level >= LEVEL_HISTORY_SPACE ? proposer->quota_base : 0,
         .has_client = request->client && proposer->level >= LEVEL_ACCESS,
     };
     if (entry.has_client)

@@ -62,6 +62,7 @@ struct proposer {
     int64_t opening_since_ns;
     kv_time last_stamp;
     unsigned level;                     /* whose rules new entries may use (proto/level.h) */
+    uint64_t quota_base;                /* for new entries (mvcc/index/quota.h) */
     bool awaits_level;   /* it is about to rise to LEVEL_SERVED (cluster/member/upgrade.h) */
     const char *refusal; /* if set, requests are not proposed, and fail with this text */
     enum err_code refusal_code;                       /* and this code, */

@@ -221,7 +221,7 @@ void uploads_init(struct uploads *uploads, struct fs *fs)
     list_init(&uploads->pieces.cached);
     list_init(&uploads->queue);
     list_init(&uploads->waits);
-    list_init(&uploads->postponed);
+    list_init(&uploads->large);
     mount_lease_init(&uploads->lease, fs);
     fs_timer_init(&uploads->again, on_again);
 }

@@ -35,7 +35,7 @@ struct uploads {
     struct fs_timer again;
     int64_t refused_ms; /* since when txns are refused for a reason that passes; 0: they are not */
     struct list waits;
-    struct list postponed; /* open files whose chunks wait for their save (fs/open/image.h) */
+    struct list large; /* open files that may have many unsaved bytes (fs/open/image.h) */
 };
 
 /* Embedded by who waits; list_remove of link ends the wait. */

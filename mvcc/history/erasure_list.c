@@ -29,12 +29,6 @@ void erasure_list_release(struct erasure_list *list)
     buf_release(&list->remarks);
 }
 
-size_t erasure_list_size(const struct erasure_list *list)
-{
-    return list->versions.size / sizeof(struct listed_version) +
-           list->pieces.size / sizeof(struct loaded_key *);
-}
-
 void erasure_list_remark(struct erasure_list *list, enum erasure_kind kind, struct bytes key,
                          struct bytes other)
 {
@@ -126,8 +120,10 @@ static enum err_code mark_pieces(struct erasure_list *list, const struct life_ve
 }
 
 /* The first file that uses a piece puts it again without its lease. */
-enum err_code erasure_list_add_unsaved(struct erasure_list *list, struct bytes key)
+/* Adds key if it is a piece that was deleted before a file has used it. */
+static enum err_code add_unsaved(void *context, struct bytes key)
 {
+    struct erasure_list *list = context;
     struct loaded_key *piece;
     if (!piece_is_key(key))
         return ERR_OK;
@@ -136,11 +132,6 @@ enum err_code erasure_list_add_unsaved(struct erasure_list *list, struct bytes k
         if (piece->lives[i].versions[0].has_lease && !life_is_current(&piece->lives[i]))
             want_piece(list, piece, &list->unsaved);
     return code;
-}
-
-static enum err_code add_unsaved(void *list, struct bytes key)
-{
-    return erasure_list_add_unsaved(list, key);
 }
 
 /* A piece that an erasure has spared loses its last user if the floor passes that, but not the piece. */
@@ -252,7 +243,7 @@ static void sort_intervals(struct buf *intervals)
 
 /* The cursor stands in the pin whose keys begin with space. */
 static enum err_code add_copies_of_pin(struct erasure_list *list, struct key_cursor *cursor,
-                                       struct bytes space, bool with_pieces, struct arena *arena)
+                                       struct bytes space, struct arena *arena)
 {
     const struct key_interval *intervals = (const void *)list->intervals.data;
     size_t count = list->intervals.size / sizeof *intervals;
@@ -266,7 +257,7 @@ static enum err_code add_copies_of_pin(struct erasure_list *list, struct key_cur
             code = key_cursor_seek(cursor, name_joined(arena, space, intervals[i].first));
         else if (!(code = lives_load(&list->lives, copied, &payer)) &&
                  !(code = key_cursor_load(cursor, &copy)))
-            code = add_key(list, copy, payer, with_pieces);
+            code = add_key(list, copy, payer, true);
     }
     return code;
 }
@@ -288,7 +279,7 @@ static enum err_code next_pin(struct key_cursor *cursor, struct loaded_key **mar
 
 /* The copies of a pin that still exists are current, and so are not added. Its marker tells that
  * without reading them. */
-enum err_code erasure_list_add_copies(struct erasure_list *list, bool with_pieces)
+enum err_code erasure_list_add_copies(struct erasure_list *list)
 {
     struct key_cursor cursor = {.lives = &list->lives};
     struct loaded_key *marker = NULL;
@@ -301,7 +292,7 @@ enum err_code erasure_list_add_copies(struct erasure_list *list, bool with_piece
         if (marker->count && !lives_have_current(marker))
             code = add_copies_of_pin(list, &cursor,
                                      name_joined(&arena, marker->key, BYTES_LITERAL("/")),
-                                     with_pieces, &arena);
+                                     &arena);
     arena_release(&arena);
     key_cursor_release(&cursor);
     return code;

@@ -1,6 +1,6 @@
 /* Collects the versions of an erasure, with all other places that hold their content: the pieces of
  * large files, and the copies that released pins have left. Its result is a plan (proto/erasure.h).
- * erasure_plan.h and short_lived.h decide which files go into it. A piece stays if a version of
+ * erasure_plan.h decides which files go into it. A piece stays if a version of
  * another file uses it (shared_pieces.h).
  */
 #ifndef MVCC_HISTORY_ERASURE_LIST_H
@@ -28,14 +28,12 @@ enum err_code erasure_list_add_life(struct erasure_list *list,
 /* Adds a version of a rollout's record, or of the note, which has the output of a command. */
 void erasure_list_add_output(struct erasure_list *list, const struct loaded_key *key,
                              const struct life_version *version);
-/* Adds key if it is a piece that was deleted before a file has used it. */
-enum err_code erasure_list_add_unsaved(struct erasure_list *list, struct bytes key) MUST_USE;
 /* Adds all deleted pieces that no version with content uses. */
 enum err_code erasure_list_add_all_unused(struct erasure_list *list) MUST_USE;
 /* Notes keys of the files, for the next call. Two intervals are equal, or do not overlap. */
 void erasure_list_cover(struct erasure_list *list, struct key_interval interval);
 /* Adds what released pins have of those keys. */
-enum err_code erasure_list_add_copies(struct erasure_list *list, bool with_pieces) MUST_USE;
+enum err_code erasure_list_add_copies(struct erasure_list *list) MUST_USE;
 /* Sets *ret, unless it is set already, if a pin has a key of interval, or had one until its release. */
 enum err_code erasure_list_find_copy(struct erasure_list *list, struct key_interval interval,
                                      bool *ret) MUST_USE;
@@ -43,8 +41,6 @@ enum err_code erasure_list_find_copy(struct erasure_list *list, struct key_inter
 void erasure_list_remark(struct erasure_list *list, enum erasure_kind kind, struct bytes key,
                          struct bytes other);
 
-/* Returns the number of versions and pieces so far. */
-size_t erasure_list_size(const struct erasure_list *list);
 /* Makes the plan, in the source's arena. Its items have the remarks first, then the most bytes. A
  * last ERASURE_FILE without a key stands for those that do not fit. ret_more: so do not all
  * versions. */

@@ -406,7 +406,7 @@ enum err_code erasure_plan_run(const struct history_source *source,
     if (!code)
         code = expand_all(&search);
     if (!code)
-        code = erasure_list_add_copies(&search.list, true);
+        code = erasure_list_add_copies(&search.list);
     if (!code)
         code = erasure_list_add_all_unused(&search.list);
     if (!code)

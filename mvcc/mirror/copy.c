@@ -185,7 +185,7 @@ static enum err_code txn_finish(struct txn *txn, enum err_code code, struct err 
 {
     if (!code)
         code = pieces_settle(txn, err);
-    quota_count_live(txn->quota, txn->live_change);
+    quota_count_live(txn->quota, txn->live_change + txn->pinned_change);
     hash_table_release(&txn->touched_by_id);
     arena_release(&txn->arena);
     return code;

@@ -67,8 +67,7 @@ enum err_code alarm_apply_client(struct store *store, const struct kv_alarm *ala
 
 void alarm_publish(struct store *store)
 {
-    struct quota_usage usage = history_usage(store);
-    store->is_quota_full = quota_room(&usage) < quota_margin(usage.limit);
+    store->is_quota_full = quota_is_full(config_current(store->config)->quota_limit, quota_files(store->quota));
     store->alarm = store->is_alarmed;
     if (!store->alarms.count && !store->alarm_count)
         return;

@@ -132,6 +132,7 @@ enum err_code edit_check(struct txn *txn, const struct kv_put *put, const struct
     code = check_pieces(txn, plan, list, old.list, err);
     if (!code)
         code = choose_form(txn, plan, list, &old, err);
+    plan->list = list;
     plan->size = piece_list_size(list);
     plan->bytes += plan->stored.size + (plan->new_base_id ? PIECE_KEY_SIZE : 0);
     return code;

@@ -27,7 +27,8 @@ struct edit_plan {
     struct piece_edit edit;
     struct head base;     /* if edit.base is not 0 */
     uint64_t new_base_id; /* not 0: the list of base becomes this chunk */
-    struct bytes stored;  /* the new list, whole or patched */
+    struct bytes list;    /* the new list */
+    struct bytes stored;  /* the same, whole or patched */
     uint64_t size;        /* of the new value */
     uint64_t bytes;       /* that the value and its new chunks add to the quota */
 };

@@ -102,7 +102,7 @@ static enum err_code erase_version(struct txn *txn, const struct erasure_version
         return code;
     raise_floor(txn->store, revision);
     if (!is_gone)
-        return pinned_add_exclusive(txn->batch, &head, 1, &txn->live_change, err);
+        return pinned_add_exclusive(txn->batch, &head, 1, &txn->pinned_change, err);
     credit(txn, stored_size(&head));
     return ERR_OK;
 }

@@ -11,15 +11,11 @@ static enum err_code count_hole_bytes(const struct view *view, struct bytes dire
     struct arena arena = {0};
     struct head head;
     struct bytes list = BYTES_EMPTY;
-    struct piece_extent extent;
     enum err_code code = index_get(view, name_joined(&arena, directory, name->name),
                                    name->mod_revision, NULL, &head, NULL, err);
     if (!code && head.list_size)
         code = large_list(view, &head, &arena, &list, err);
-    *ret = 0;
-    for (struct piece_cursor cursor = {.list = cursor_of(list)};
-         !code && piece_cursor_next(&cursor, &extent);)
-        *ret += extent.id ? 0 : extent.size;
+    *ret = code ? 0 : piece_list_hole_bytes(list);
     arena_release(&arena);
     return code;
 }

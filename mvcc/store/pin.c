@@ -97,7 +97,7 @@ enum err_code pin_create(struct txn *txn, const struct history_source *source,
         code = history_time_of(source, exact.revision, &plan.source.time);
     plan.creates = true;
     if (!code)
-        code = plan_admit(txn, HISTORY_PIN, &plan, source->err);
+        code = plan_admit(txn, change, &plan, source->err);
     if (code)
         return code;
     txn_note(txn, &(struct note){

@@ -2,6 +2,7 @@
 
 #include "mvcc/history/undo.h"
 #include "mvcc/store/erase.h"
+#include "mvcc/store/growth.h"
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/links.h"
 #include "mvcc/store/pieces.h"
@@ -12,32 +13,36 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/level.h"
 
-enum err_code plan_admit(struct txn *txn, enum history_action action, const struct plan *plan,
-                         struct err *err)
+/* Admits a change without deleting history for it, because that may be its source. */
+static enum err_code overdraw(struct txn *txn, const struct plan *plan)
 {
-    enum err_code code = alarm_check(txn->store, plan->creates, err);
-    if (code || !plan->creates)
-        return code;
-    if (action == HISTORY_PUBLISH)
-        return txn_admit(txn, plan->bytes, false, err);
-    /* The others read the history, so none is deleted for them. The mistake that an undo or a
-     * restore repairs may have filled the quota. */
-    bool uses_reserve = action != HISTORY_PIN && txn->store->level >= LEVEL_SAFEGUARDS;
-    return quota_check(txn->quota, config_current(txn->config)->quota_limit, plan->bytes,
-                       uses_reserve, err);
+    quota_overdraft_force(txn->quota, history_ceiling(txn->store), plan->bytes);
+    return ERR_OK;
 }
 
-/* Like plan_admit, but the quota never refuses a rollback (quota.h), which is the change with
- * has_new_times. */
-static enum err_code admit_change(struct txn *txn, const struct history_change *change,
-                                  const struct plan *plan, struct err *err)
+enum err_code plan_admit(struct txn *txn, const struct history_change *change,
+                         const struct plan *plan, struct err *err)
 {
-    if (!change->has_new_times)
-        return plan_admit(txn, change->action, plan, err);
+    unsigned level = txn->store->level;
+    bool is_publish = change->action == HISTORY_PUBLISH, is_pin = change->action == HISTORY_PIN;
+    /* The mistake that an undo or a restore repairs may have filled the quota. */
+    bool uses_reserve = !is_publish && !is_pin && level >= LEVEL_SAFEGUARDS;
     enum err_code code = alarm_check(txn->store, plan->creates, err);
+    if (!code && change->has_new_times) /* a rollback */
+        return overdraw(txn, plan);
+    if (code || !plan->creates)
+        return code;
+    if (level < LEVEL_HISTORY_SPACE && (is_publish || (is_pin && !change->revision)))
+        return txn_admit(txn, plan->bytes, false, err);
+    if (level < LEVEL_HISTORY_SPACE)
+        return quota_check(txn->quota, history_ceiling(txn->store), plan->bytes, uses_reserve, err);
+    int64_t growth = is_pin; /* even that of an empty folder adds its name */
+    code = growth_add_plan(txn, change, plan, &growth, err);
     if (!code)
-        quota_overdraft_force(txn->quota, config_current(txn->config)->quota_limit, plan->bytes);
-    return code;
+        code = txn_admit_growth(txn, growth, uses_reserve, err);
+    if (code)
+        return code;
+    return is_publish ? txn_admit(txn, plan->bytes, false, err) : overdraw(txn, plan);
 }
 
 enum err_code plan_put_value(struct txn *txn, const struct plan_step *step, struct bytes key,
@@ -212,7 +217,7 @@ static enum err_code undo_revisions(struct txn *txn, const struct history_source
     if (!code)
         code = measure_moves(txn, &plan, source->err);
     if (!code)
-        code = plan_admit(txn, change->action, &plan, source->err);
+        code = plan_admit(txn, change, &plan, source->err);
     if (!code)
         code = write_moves(txn, &plan, source->err);
     return code ? code : write_plan(txn, source, change, &plan);
@@ -237,7 +242,7 @@ static enum err_code replace_scope(struct txn *txn, const struct history_source 
         plan.bytes += guard.size;
     }
     if (!code)
-        code = admit_change(txn, change, &plan, err);
+        code = plan_admit(txn, change, &plan, err);
     if (!code)
         code = write_plan(txn, source, change, &plan);
     if (!code && guard.size && txn->sub)

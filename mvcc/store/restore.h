@@ -15,10 +15,11 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
 
 /* ---- between restore.c and pin.c ---- */
 
-/* Returns NO_SPACE unless the plan fits. It never waits for a compaction, which could delete its
- * source. */
-enum err_code plan_admit(struct txn *txn, enum history_action action, const struct plan *plan,
-                         struct err *err) MUST_USE;
+/* Returns NO_SPACE unless the plan fits. The quota never refuses a rollback: the bad change may be
+ * what has filled it. A change that reads the history never waits for a compaction, which could
+ * delete its source. */
+enum err_code plan_admit(struct txn *txn, const struct history_change *change,
+                         const struct plan *plan, struct err *err) MUST_USE;
 /* Puts at key the value that the step's file has in the source, with this lease. */
 enum err_code plan_put_value(struct txn *txn, const struct plan_step *step, struct bytes key,
                              int64_t lease, struct err *err) MUST_USE;

@@ -277,7 +277,6 @@ void store_publish(struct store *store)
     store->walks_published = store->walks;
     store->reason_published = store->reason;
     store->refused_published = store->refused_bytes;
-    store->refused_files_published = store->refused_files;
     alarm_publish(store);
     store->client_floor_published = store->client_floor;
     store->term = state->term;
@@ -481,6 +480,7 @@ static struct txn txn_start(struct store *store, const struct entry_request *req
                                                               request->privileged
                                                         : request->privileged,
                       .is_of_client = request->has_client && store->level >= LEVEL_MOUNTS,
+                      .quota_base = request->quota_base,
                       .arena = store->scratch};
     store->scratch = (struct arena){0};
     if (request->author.size) {
@@ -542,7 +542,6 @@ static enum err_code apply_txn(struct store *store, const struct entry_request *
         arena_release(&ret->arena);
     }
     store->response_bytes += ret->arena.taken;
-    store->refused_files += note_is_refusal(request->author);
     return answer_txn(&txn, code, ret, err);
 }
 
@@ -761,6 +760,7 @@ static enum err_code apply_payload(struct store *store, const struct entry *entr
                               (request.kind == ENTRY_QUOTA && store->level < LEVEL_FILES) ||
                               (request.kind == ENTRY_BACKUP_SAVED && store->level < LEVEL_BACKUPS) ||
                               (store->level < LEVEL_MOUNTS && needs_level_mounts(&request)) ||
+                              (request.quota_base && store->level < LEVEL_HISTORY_SPACE) ||
                               (request.publisher.id && !may_have_publisher(store, request.kind)) ||
                               (request.kind == ENTRY_HISTORY && store->level < history_change_level(&request.change)) ||
                               ((request.has_client || request.kind == ENTRY_AUTH) && store->level < LEVEL_ACCESS));

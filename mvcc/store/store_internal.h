@@ -111,7 +111,6 @@ struct store {
     unsigned reason;                    /* enum kv_history_reason */
     uint64_t erased_bytes;              /* by this batch */
     uint64_t refused_bytes;             /* store_history.refused_bytes */
-    uint64_t refused_files;             /* likewise */
 
     kv_rev reclaim_from;                /* of the next step of a pass; 0: none is under way; see reclaim.c */
 
@@ -124,7 +123,7 @@ struct store {
     _Atomic kv_rev erased_floor;        /* the writer's too: it rises before its batch is written */
     _Atomic kv_rev revision, floor, walking_published;
     _Atomic kv_time floor_time, clock, last_backup_published;
-    _Atomic uint64_t walks_published, refused_published, refused_files_published;
+    _Atomic uint64_t walks_published, refused_published;
     _Atomic unsigned reason_published;
     atomic_bool alarm, is_guarded, hides_client_keys, is_quota_full;
     _Atomic size_t alarm_count;
@@ -276,8 +275,8 @@ void history_skip(struct store *store, kv_rev count);
 void history_cut(struct store *store, uint64_t reason);
 /* Returns true if a compaction can free something, or has and is not credited yet. */
 bool history_hinders(const struct store *store);
-/* Returns the use of the quota as the writer sees it. */
-struct quota_usage history_usage(const struct store *store);
+/* Returns the ceiling of the quota (proto/quota_room.h). The writer. */
+uint64_t history_ceiling(const struct store *store);
 
 /* slow_listings.c */
 

@@ -39,7 +39,10 @@ struct txn {
     struct buf *note;                   /* of its revision so far (proto/author.h); NULL: it gets none */
     bool has_saves;                     /* with a note: it has changed a key of store_key_holds_saves */
     struct rollout_marks marks;
-    int64_t live_change;                /* of the live bytes so far */
+    uint64_t quota_base;                /* of the entry */
+    int64_t live_change;                /* of the live bytes so far, */
+    int64_t staged_change;              /* the part of it that is staged chunks, */
+    int64_t pinned_change;              /* and beside it, that of values which only pins keep */
     struct orphan *orphans;             /* pieces.c */
     struct edit_plan *edit;             /* edit.h; NULL: the chosen path has no edit */
     struct touched *touched;            /* links.c */
@@ -82,7 +85,10 @@ enum err_code txn_delete_protected(struct txn *txn, const struct kv_delete *del,
 /* Adds the fields of note to the note of the revision. */
 void txn_note(struct txn *txn, const struct note *note);
 
-/* Checks that the quota has space for bytes more; frees is as for quota_check. NO_SPACE: it has not. If deleting
+/* Checks that the files may grow by bytes (growth.h). Every request that the quota refuses to the files fails here.
+ * uses_reserve: they may exceed it by QUOTA_RESERVE. NO_SPACE. */
+enum err_code txn_admit_growth(struct txn *txn, int64_t bytes, bool uses_reserve, struct err *err) MUST_USE;
+/* Checks that bytes more fit below the ceiling; frees is as for quota_check. NO_SPACE: they do not. If deleting
  * history would help (proto/quota_room.h), that is requested, and fits_compacted is set. */
 enum err_code txn_admit(struct txn *txn, uint64_t bytes, bool frees, struct err *err) MUST_USE;
 /* Admits an entry that serves file locks and adds at most bytes, whatever quota and alarm say. NO_SPACE: the

@@ -4,6 +4,8 @@
 
 #include "cluster/command/fleet/publish_upload.h"
 #include "mvcc/history/plan.h"
+#include "proto/level.h"
+#include "proto/quota_room.h"
 
 static uint64_t number_of(const struct status_report *report, enum status_key key, uint64_t unknown)
 {
@@ -32,34 +34,34 @@ static enum err_code check_settings(const struct publish_plan *plan,
     return plan_check_bytes(&limits, size->change_bytes);
 }
 
-/* Returns the bytes that the disk can take: its free space, and that of the history which the
- * cluster would delete for this change. quota_room includes that history, so it is the amount by
- * which quota_used + quota_room exceeds the quota. */
-static uint64_t disk_room(const struct status_report *report, uint64_t quota_room)
+static enum err_code check_room(uint64_t needed, uint64_t room, const char *place, struct err *err)
 {
-    if (!number_of(report, STATUS_DISK_TOTAL, 0))
-        return UINT64_MAX;
-    uint64_t limit = number_of(report, STATUS_QUOTA_LIMIT, 0);
-    uint64_t reach = number_of(report, STATUS_QUOTA_USED, 0) + quota_room;
-    return number_of(report, STATUS_DISK_FREE, 0) + (reach > limit ? reach - limit : 0);
+    if (needed <= room)
+        return ERR_OK;
+    return err_set(err, ERR_NO_SPACE,
+                   "database space exceeded: this needs %" PRIu64 " bytes, and the %s has %" PRIu64,
+                   needed, place, room);
 }
 
 static enum err_code check_space(const struct publish_size *size,
                                  const struct status_report *report, struct err *err)
 {
-    uint64_t in_quota = number_of(report, STATUS_QUOTA_AVAILABLE,
-                                  number_of(report, STATUS_QUOTA_LIMIT, UINT64_MAX));
-    uint64_t on_disk = disk_room(report, in_quota);
+    unsigned level = (unsigned)number_of(report, STATUS_LEVEL, LEVEL_FIRST);
+    uint64_t limit = number_of(report, STATUS_QUOTA_LIMIT, UINT64_MAX);
+    uint64_t ceiling = quota_ceiling(limit, level), used = number_of(report, STATUS_QUOTA_USED, 0);
+    enum err_code code =
+        check_room(level >= LEVEL_HISTORY_SPACE ? size->growth : size->stored_bytes,
+                   number_of(report, STATUS_QUOTA_AVAILABLE, limit), "quota", err);
+    if (code || !number_of(report, STATUS_DISK_TOTAL, 0))
+        return code;
     /* Less than SPACE_LOW of free space raises an alarm. An upload of several entries would then be
      * refused before its end, so it cannot use that space. */
-    if (size->quota_bytes > FILE_SIZE_WHOLE && on_disk > SPACE_LOW)
+    uint64_t on_disk = number_of(report, STATUS_DISK_FREE, 0);
+    if (size->stored_bytes > FILE_SIZE_WHOLE && on_disk > SPACE_LOW)
         on_disk -= SPACE_LOW;
-    uint64_t room = on_disk < in_quota ? on_disk : in_quota;
-    if (size->quota_bytes <= room)
-        return ERR_OK;
-    return err_set(err, ERR_NO_SPACE,
-                   "database space exceeded: this needs %" PRIu64 " bytes, and the %s has %" PRIu64,
-                   size->quota_bytes, on_disk < in_quota ? "disk" : "quota", room);
+    /* What exceeds the ceiling takes the place of deleted history. */
+    on_disk += quota_left(used + size->stored_bytes, ceiling);
+    return check_room(size->stored_bytes, on_disk, "disk", err);
 }
 
 enum err_code publish_limits_check(const struct publish_plan *plan, struct err *err)

@@ -1,5 +1,5 @@
 /* Checks a publish against the limits of the cluster before anything is uploaded, because staged
- * data uses quota and displaces history. The store checks again when it applies the change. */
+ * data displaces history. The store checks again when it applies the change. */
 #ifndef CLUSTER_COMMAND_FLEET_PUBLISH_LIMITS_H
 #define CLUSTER_COMMAND_FLEET_PUBLISH_LIMITS_H
 

@@ -126,7 +126,7 @@ struct publish_size publish_upload_measure(const struct publish_plan *plan)
 {
     struct publish_size size = {0};
     struct buf record = {0};
-    uint64_t staged = 0, edits = 0;
+    uint64_t staged = 0, edits = 0, added = 0, removed = 0;
     bool creates = false;
     for (size_t i = 0; i < plan->changes.count; i++) {
         const struct history_difference *difference = &plan->changes.items[i].difference;
@@ -136,6 +136,9 @@ struct publish_size publish_upload_measure(const struct publish_plan *plan)
         if (difference->after.exists)
             meta_encode(&difference->after.meta, &record);
         creates |= difference->after.exists;
+        added += difference->after.exists ? difference->key.size + difference->after.size : 0;
+        removed += difference->before.exists ? difference->key.size + difference->before.size : 0;
+        removed += difference->after.exists ? 0 : plan_path_bytes(difference->key, true);
         size.change_bytes +=
             plan_path_bytes(difference->key, difference->after.exists) + record.size + inlined;
         edits += EDIT_BYTES + difference->key.size + record.size + inlined;
@@ -145,7 +148,8 @@ struct publish_size publish_upload_measure(const struct publish_plan *plan)
     }
     buf_release(&record);
     edits += staged < INLINE_EDITS_SIZE ? staged : INLINE_EDITS_SIZE;
-    size.quota_bytes =
+    size.growth = added > removed ? added - removed : 0;
+    size.stored_bytes =
         staged + (creates ? size.change_bytes : 0) + (edits > HISTORY_EDITS_SIZE_MAX ? edits : 0);
     return size;
 }

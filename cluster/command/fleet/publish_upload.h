@@ -13,7 +13,8 @@
 #define PUBLISH_LEASE_S 20
 
 struct publish_size {
-    uint64_t quota_bytes;  /* needed until the change is applied; rather too many than too few */
+    uint64_t stored_bytes; /* needed until the change is applied; rather too many than too few */
+    uint64_t growth;       /* of the files; rather too little */
     uint64_t change_bytes; /* that count for the setting rename_bytes; rather too few */
     const struct history_difference *largest; /* of the files that are sent; NULL: none */
 };

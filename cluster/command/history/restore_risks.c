@@ -9,18 +9,14 @@
 
 #include "cluster/command/file_locks.h"
 #include "cluster/command/history/finishing.h"
-#include "cluster/member/history/retention.h"
 #include "proto/base/mem.h"
 #include "proto/companion.h"
-#include "proto/quota_room.h"
 
 struct risks {
     struct invocation *invocation;
     const struct change_list *plan;
     const struct location *mount; /* where unpublished locks can be seen */
     struct err *err;
-    uint64_t quota_used, quota_limit;
-    uint64_t quota_available;
     bool has_published_locks;
     bool may_rename; /* then "before" need not describe the file that has the key now */
     size_t count;
@@ -140,44 +136,16 @@ static void warn_of_fragments(const struct risks *risks)
     }
 }
 
-/* ---- the quota ---- */
-
-/* What the restore replaces becomes history, which may fill only RETENTION_SHARE_NUMERATOR quarters
- * of the space that live data leaves. If it needs more, it is soon compacted, and the restore can
- * no longer be undone. */
-static void check_quota(struct risks *risks)
-{
-    uint64_t replaced = 0, used = risks->quota_used;
-    for (size_t i = 0; i < risks->plan->count; i++) {
-        const struct history_difference *difference = &risks->plan->items[i].difference;
-        if (difference->aspects & CHANGE_CONTENT_ASPECTS)
-            replaced += difference->before.size;
-    }
-    replaced = replaced < used ? replaced : used; /* files may be sparse */
-    uint64_t unused = risks->quota_limit > used ? risks->quota_limit - used : 0;
-    uint64_t room = (unused > risks->quota_available ? unused : risks->quota_available) + replaced;
-    if (replaced > quota_margin(risks->quota_limit) &&
-        replaced > room / 4 * RETENTION_SHARE_NUMERATOR)
-        report(risks, risks->invocation->location.scope.key,
-               "may lose its current state with the next writes, because the quota is "
-               "nearly full; to keep it, raise the quota or use \"concordfs pin\" first");
-}
+/* ---- all risks ---- */
 
 /* Sets *ret_is_alone if the cluster has one member, whose mount publishes no locks. */
-static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
+static enum err_code find_if_alone(struct risks *risks, bool *ret_is_alone)
 {
-    const struct status_report *status;
-    enum err_code code = client_read_status(&risks->invocation->client, &status, risks->err);
-    if (code != ERR_OK)
-        return code;
-    risks->quota_used = status_report_number(status, STATUS_QUOTA_USED);
-    risks->quota_limit = status_report_number(status, STATUS_QUOTA_LIMIT);
-    risks->quota_available = status_report_number(status, STATUS_QUOTA_AVAILABLE);
     if (risks->invocation->client.publisher)
         return ERR_OK; /* it has no mount to ask */
     struct socket_response response;
     struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
-    code = client_call(&risks->invocation->client, &request, &response, risks->err);
+    enum err_code code = client_call(&risks->invocation->client, &request, &response, risks->err);
     if (code == ERR_OK)
         *ret_is_alone = response.report->members == response.report->last_member;
     return code;
@@ -207,9 +175,8 @@ enum err_code restore_risks_print(struct invocation *invocation, const struct ch
     struct risks risks = {
         .invocation = invocation, .plan = plan, .err = err, .may_rename = action == HISTORY_UNDO};
     bool is_alone = true;
-    enum err_code code = read_status(&risks, &is_alone);
+    enum err_code code = find_if_alone(&risks, &is_alone);
     if (code == ERR_OK) {
-        check_quota(&risks);
         warn_of_fragments(&risks);
         if (action == HISTORY_RESTORE) {
             check_links(&risks);
@@ -227,6 +194,6 @@ enum err_code restore_risks_find_locked(struct invocation *invocation,
 {
     struct risks risks = {.invocation = invocation, .plan = plan, .err = err, .locked = ret};
     bool is_alone = true;
-    enum err_code code = read_status(&risks, &is_alone);
+    enum err_code code = find_if_alone(&risks, &is_alone);
     return code ? code : check_all_locks(&risks, is_alone);
 }

@@ -1,6 +1,5 @@
-/* What a restore or a publish would damage: files that are locked, hard links that a restore would
- * split, and the undo if the quota has no space for it. The checks are not atomic with the change.
- */
+/* What a restore or a publish would damage: files that are locked, and hard links that a restore
+ * would split. The checks are not atomic with the change. */
 #ifndef CLUSTER_COMMAND_HISTORY_RESTORE_RISKS_H
 #define CLUSTER_COMMAND_HISTORY_RESTORE_RISKS_H
 

@@ -66,9 +66,13 @@ static void add_space(struct summary *summary)
     uint64_t used = status_report_number(summary->status, STATUS_QUOTA_USED);
     uint64_t limit = status_report_number(summary->status, STATUS_QUOTA_LIMIT);
     uint64_t disk = status_report_number(summary->status, STATUS_DISK_TOTAL);
+    uint64_t history = status_report_number(summary->status, STATUS_HISTORY_BYTES);
+    uint64_t files = used > history ? used - history : 0;
     if (limit)
-        summary_add_fact(summary, "Quota", "%s of %s used (%" PRIu64 " %%)",
-                         readable_size(used).text, readable_size(limit).text, 100 * used / limit);
+        summary_add_fact(summary, "Quota", "%s of %s used (%" PRIu64 " %%)%s%s%s",
+                         readable_size(files).text, readable_size(limit).text, 100 * files / limit,
+                         history ? ", beside " : "", history ? readable_size(history).text : "",
+                         history ? " of history" : "");
     else
         summary_add_fact(summary, "Size", "%s", readable_size(used).text);
     if (disk)

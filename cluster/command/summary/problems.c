@@ -5,6 +5,7 @@
 #include "cluster/command/summary/summary_internal.h"
 #include "proto/base/limits.h"
 #include "proto/base/readable.h"
+#include "proto/quota_room.h"
 
 #define QUOTA_COMMAND "config set quota SIZE"
 #define QUOTA_LOW_PARTS 5 /* less than a fifth is left */
@@ -34,7 +35,7 @@ static void advise_on_quota(struct summary *summary)
         summary_add_remedy(summary, "Raise the quota, or delete keys and then their history:",
                            "compact REVISION", NULL);
     else
-        summary_add_remedy(summary, "Delete files, which can cost the history, or raise the quota:",
+        summary_add_remedy(summary, "Delete files, or raise the quota:",
                            QUOTA_COMMAND, NULL);
 }
 
@@ -66,7 +67,9 @@ static void add_field(struct summary *summary, const struct status_field *field)
             summary, "Free space on that disk, or delete older history:", "compact TIME", NULL);
         break;
     case STATUS_PROBLEM_QUOTA_FULL:
-        summary_add_problem(summary, SEVERITY_ERROR, "The quota is full, so saves are refused.");
+        summary_add_problem(summary, SEVERITY_ERROR,
+                            "The quota is full, so saves are refused if they add to the files. A "
+                            "mistaken copy can be removed, and then erased with \"concordfs erase\".");
         advise_on_quota(summary);
         break;
     case STATUS_PROBLEM_CLIENT_ALARM:
@@ -87,7 +90,8 @@ static void add_field(struct summary *summary, const struct status_field *field)
         break;
     case STATUS_PROBLEM_HISTORY_QUOTA:
         if (status_report_number(summary->status, STATUS_QUOTA_USED) <=
-            status_report_number(summary->status, STATUS_QUOTA_LIMIT) / 2)
+            quota_ceiling(status_report_number(summary->status, STATUS_QUOTA_LIMIT),
+                          (unsigned)status_report_number(summary->status, STATUS_LEVEL)) / 2)
             break;
         summary_add_problem(summary, SEVERITY_WARNING,
                             "History is deleted early, because of the quota.");
@@ -171,16 +175,13 @@ static void check_members(struct summary *summary)
 
 /* ---- numbers ---- */
 
-/* Warns if little of the quota is left. History is deleted to make space for new files, so it
- * counts as used only if the server does not report quota_available. */
+/* Warns if little of the quota is left. */
 static void check_quota(struct summary *summary)
 {
-    const struct status_field *available =
-        status_report_find(summary->status, STATUS_QUOTA_AVAILABLE);
-    uint64_t limit = status_report_number(summary->status, STATUS_QUOTA_LIMIT),
-             used = status_report_number(summary->status, STATUS_QUOTA_USED);
-    uint64_t unused = limit > used ? limit - used : 0,
-             left = available ? available->number : unused;
+    uint64_t limit = status_report_number(summary->status, STATUS_QUOTA_LIMIT);
+    uint64_t files = quota_left(status_report_number(summary->status, STATUS_QUOTA_USED),
+                                status_report_number(summary->status, STATUS_HISTORY_BYTES));
+    uint64_t left = quota_left(limit, files);
     if (left >= limit / QUOTA_LOW_PARTS ||
         status_report_has_problem(summary->status, STATUS_PROBLEM_QUOTA_FULL))
         return;

@@ -22,12 +22,6 @@ static struct rough_time rough_time_of(uint64_t seconds)
     return (struct rough_time){seconds, "s"};
 }
 
-void history_warning_append_key(struct bytes key, struct buf *ret)
-{
-    for (size_t i = 0; i < key.size && i < KEY_SHOWN_MAX; i++)
-        buf_append_u8(ret, iscntrl(key.data[i]) ? '?' : key.data[i]);
-}
-
 /* Sets ret to a clause that names the busiest prefix, if there is one, with a final NUL. */
 static void name_writers(struct store *store, struct buf *ret)
 {
@@ -35,7 +29,9 @@ static void name_writers(struct store *store, struct buf *ret)
     store_find_busiest(store, &prefix);
     if (prefix.size) {
         buf_append(ret, BYTES_LITERAL("; most changes are in \""));
-        history_warning_append_key(buf_bytes(&prefix), ret);
+        /* A user's key must not be able to forge a line of the log. */
+        for (size_t i = 0; i < prefix.size && i < KEY_SHOWN_MAX; i++)
+            buf_append_u8(ret, iscntrl(prefix.data[i]) ? '?' : prefix.data[i]);
         buf_append_u8(ret, '"');
     }
     buf_append_u8(ret, 0);
@@ -74,7 +70,7 @@ void history_warning_check(struct history_warning *warning, const struct common 
     warning->floor = history->floor;
     if (was_shortened && history->reason == KV_HISTORY_QUOTA)
         warn(common, history, &warning->quota_quiet_ns,
-             "the quota is nearly full: raise it with \"concordfs config set "
+             "the quota has no more space for it: raise it with \"concordfs config set "
              "quota SIZE\", or lower the setting history");
     else if (was_shortened && history->reason == KV_HISTORY_DISK)
         warn(common, history, &warning->disk_quiet_ns,

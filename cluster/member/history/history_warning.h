@@ -20,7 +20,5 @@ struct history_warning {
 /* Logs a warning if history was shortened since the previous call. */
 void history_warning_check(struct history_warning *warning, const struct common *common,
                            const struct store_history *history);
-/* Appends the beginning of a user's key, in a form that cannot forge a line of the log. */
-void history_warning_append_key(struct bytes key, struct buf *ret);
 
 #endif

@@ -139,14 +139,14 @@ const key = (kind, text) => tag(`span.key.${kind}`, text);
 
 /** @param {Status} status */
 function space(status) {
-  const [used, limit, free, total] = ["quota_used", "quota_limit", "disk_free", "disk_total"]
-    .map(name => Number(field(status, name)));
-  const files = Math.min(used, metric(status, "etcd_mvcc_db_total_size_in_use_in_bytes") || 0);
+  const [used, history, limit, free, total] = ["quota_used", "history_bytes", "quota_limit", "disk_free", "disk_total"]
+    .map(name => Number(field(status, name)) || 0);
+  const files = used - history;
   const ageS = metric(status, "concordfs_history_age_seconds");
   return card("Space", ageS >= 2 && `History reaches back ${duration(ageS * 1000)}`, tag("div.body",
-    tag("p.split", tag("span", "Quota"), tag("span", `${bytes(used)} of ${bytes(limit)}`)),
-    meter(limit, [["series0", files], ["series1", used - files]]),
-    tag("p.legend", key("series0", `Files ${bytes(files)}`), key("series1", `History ${bytes(used - files)}`)),
+    tag("p.split", tag("span", "Quota"), tag("span", `${bytes(files)} of ${bytes(limit)}`)),
+    meter(limit, [["series0", files]]),
+    tag("p.legend", key("series0", `Files ${bytes(files)}`), tag("span", `Beside them, history ${bytes(history)}`)),
     tag("p.split", tag("span", "Disk of this member"), tag("span", `${bytes(free)} of ${bytes(total)} free`)),
     meter(total, [["absent", total - free]])));
 }
