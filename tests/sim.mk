@@ -21,6 +21,7 @@ SIM_SOURCES = \
 	tests/sim/door/sim_folder.c tests/sim/door/sim_folder.h \
 	tests/sim/world/sim_host.c tests/sim/world/sim_host.h tests/sim/world/sim_join.c tests/sim/world/sim_join.h \
 	tests/sim/world/sim_model.c tests/sim/world/sim_model.h \
+	tests/sim/world/sim_quota.c tests/sim/world/sim_quota.h tests/sim/check/check_quota.c \
 	tests/sim/world/sim_params.c tests/sim/world/sim_params.h \
 	tests/sim/world/sim_run.c tests/sim/world/sim_run.h \
 	tests/sim/world/sim_world.c tests/sim/world/sim_world.h

@@ -140,6 +140,9 @@
     X(SCRUB_BEFORE_WALK, "a scrub rewrites the store before compaction has deleted the rows")      \
     X(SCRUB_OF_SENDER, "a received store's finished scrub counts for the receiver's log")          \
     X(RESTORE_KEEPS_NEWER, "a restore keeps the keys that its source does not have")               \
+    /* the quota */                                                                                \
+    X(QUOTA_IGNORES_BASE, "the files from before the rise of the level do not count")              \
+    X(QUOTA_SHORTENS_EARLY, "history is deleted as soon as the total exceeds the quota")           \
     /* disk space */                                                                               \
     X(SPACE_DELETES_FOR_ONE, "history is deleted for one disk although a majority has space")      \
     X(SPACE_DELETES_IN_VAIN, "history is deleted although that cannot end the alarm")              \

@@ -93,21 +93,17 @@ static void replay(struct world *world, struct effects *ret)
     struct checks *checks = checks_of(world);
     struct sim_effect effect;
     for (raft_index index = 1; index <= checks->committed_count; index++) {
-        const struct committed *entry = &checks->committed[index - 1];
-        sim_model_apply(checks->model, index, entry->type, blob_bytes(entry->payload), &effect);
+        check_quota_replay(world, index, &effect);
         note_floor(checks, index);
         if (!effect.repeated) {
             check_lease_entry(world, index, &effect);
             world->totals.faults[WORLD_restores] += effect.action == HISTORY_RESTORE;
             world->totals.faults[WORLD_pins] += effect.action == HISTORY_PIN;
             world->totals.faults[WORLD_released_pins] += effect.action == HISTORY_UNPIN;
-            world->totals.faults[WORLD_erasures] += effect.has_erased && effect.session;
-            world->totals.faults[WORLD_leaders_erasures] += effect.has_erased && !effect.session;
+            world->totals.faults[WORLD_erasures] += effect.has_erased;
             world->totals.faults[WORLD_refused_erased] += effect.needs_erased;
         }
         world->totals.faults[WORLD_alarms] += effect.raises_alarm;
-        world->totals.faults[WORLD_shortened_histories] += effect.is_shortened;
-        world->totals.faults[WORLD_crowded_writes] += effect.fits_live;
         if (effect.session && !effect.repeated && effect.code != ERR_SESSION_LOST)
             keep(ret, &effect);
     }
@@ -287,8 +283,10 @@ static void check_write(struct world *world, const struct operation *operation,
         return;
     else if (effect->code != operation->code)
         fail(world, operation, err_name(effect->code));
-    else if (effect->fits_live)
+    else if (effect->quota.fits_live)
         fail(world, operation, "the quota refused what fits beside the live data");
+    else if (effect->quota.lacks_base && operation->cluster_level >= LEVEL_HISTORY_SPACE)
+        fail(world, operation, "its member knew of level 10, and its entry has no base");
     else if (operation->code == ERR_OK && effect->revision != request->revision)
         fail(world, operation, "it has another revision in the log");
     else if (is_of_lease(operation) && operation->code == ERR_OK &&

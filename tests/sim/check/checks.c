@@ -28,6 +28,9 @@ void checks_free(struct checks *checks)
     free(checks->floors);
     free(checks->leases);
     buf_release(&checks->secrets_found);
+    buf_release(&checks->shortenings);
+    buf_release(&checks->is_due);
+    store_close(checks->ledger);
     free(checks);
 }
 
@@ -72,6 +75,7 @@ void checks_after(struct world *world, struct sim_host *host)
     check_restart(world, host);
     check_stall(world, host);
     check_space(world, host);
+    check_quota(world, host);
     check_state(world, host, false);
     check_scrub(world, host);
     check_count_note(world, host);

@@ -12,6 +12,7 @@
  *   check_restart.c   after a restart, no read, watch or login sees an older state than the member had
  *   check_stall.c     read leases delay a commit only briefly (world/readers.h checks the reads)
  *   check_space.c     history is deleted only if that helps a majority of disks; hand-overs, stalled backups, alarms
+ *   check_quota.c     the quota admits and counts by its rule; history is deleted for it only when that is due
  *   check_asks.c      who was told that the membership is changed finds it so
  *   check_change.c    what was asked for once changes the membership once at most
  *   check_emptied.c   an emptied voter never takes part again, nor one that has not met the others

@@ -60,6 +60,10 @@ struct seen_host {              /* by number - 1 */
         raft_index last;                /* of its log */
         uint64_t history_max;           /* bytes, as the leader */
     } space;
+    struct seen_quota { /* at its last step; see check_quota.c */
+        raft_index applied;
+        int64_t propose_again_ns;
+    } quota;
     struct seen_restart restart;
 };
 
@@ -122,6 +126,11 @@ struct checks {
     uint64_t short_free_max;            /* the most that a disk had free while it was short; these three: check_space.c */
     uint64_t frames_again;
     int64_t frame_again_ns;
+    raft_index rises[LEVEL_KNOWN +
+                     1]; /* the entry that began each level, or 0; these four: check_quota.c */
+    struct buf shortenings;
+    struct buf is_due;                  /* of the replay: sim_quota_is_due after each entry */
+    struct store *ledger;               /* of the replay; NULL: the quota is the default */
     struct buf secrets_found;           /* see check_scrub.c */
     raft_index last_scrub;              /* that a member has finished */
     struct rand rand;                   /* which states are looked at: no part of the run */
@@ -165,6 +174,9 @@ void check_restart_started(struct world *world, struct sim_host *host);
 void check_restart(struct world *world, struct sim_host *host);
 void check_stall(struct world *world, struct sim_host *host);
 void check_space(struct world *world, struct sim_host *host);
+void check_quota(struct world *world, struct sim_host *host);
+/* Replays the entry at index in the model. */
+void check_quota_replay(struct world *world, raft_index index, struct sim_effect *ret);
 void check_change(struct world *world, struct sim_host *host);
 void check_asks(struct world *world);
 /* A host that joins has been started. */

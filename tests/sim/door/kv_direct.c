@@ -313,6 +313,7 @@ static void direct_status(struct kv *kv, struct kv_status *ret)
     struct store_history history;
     store_history_get(direct->store, &history);
     ret->quota_live = history.live;
+    ret->quota_files = history.files;
     struct store_settings settings;
     store_settings_get(direct->store, &settings);
     ret->file_size_max = settings.file_size_max;

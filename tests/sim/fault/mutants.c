@@ -72,6 +72,8 @@ static bool suits(enum mutant mutant, uint64_t seed)
         return false;
     if (strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0)
         return seed % SIM_READ_SEED_STEP == 0;
+    if (strncmp(mutant_name(mutant), "QUOTA_", strlen("QUOTA_")) == 0)
+        return sim_seed_is_of_quota(seed);
     if (is_of_damage(mutant) || is_of_erasures(mutant))
         return seed % SIM_READ_SEED_STEP != 0 && !sim_seed_is_of_space(seed) && !sim_seed_is_slow(seed);
     return strncmp(mutant_name(mutant), "SPACE_", strlen("SPACE_")) != 0 || sim_seed_is_of_space(seed);

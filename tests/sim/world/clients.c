@@ -12,6 +12,8 @@
 
 #define NOWHERE_NS (20 * NS_PER_MS)     /* before a client looks again for a member that is up */
 #define LEASE_TTL_MAX 4
+#define STEADY_KEY BYTES_LITERAL("/steady")
+#define STEADY_SIZE 32
 
 static int64_t earliest(int64_t a, int64_t b) { return a < b ? a : b; }
 
@@ -136,13 +138,39 @@ static void ask_txn(struct operation *operation, size_t success, size_t failure,
     };
 }
 
+static struct bytes draw_huge_key(struct world *world, struct client *client, struct arena *arena)
+{
+    uint64_t count = (uint64_t)PARAM(world->params, huge_keys);
+    return text_in(arena, HUGE_FOLDER "/%02" PRIu64, count ? rand_below(&client->rand, count) : 0);
+}
+
+static struct kv_op put_huge(struct world *world, struct client *client,
+                             struct operation *operation)
+{
+    size_t less = sim_files_may_fill(world->params)
+                      ? (size_t)rand_below(&client->rand, SIM_HUGE_BYTES / 2)
+                      : 0;
+    return put_op(draw_huge_key(world, client, &operation->arena),
+                  value_of(operation, SIM_HUGE_BYTES - less), 0);
+}
+
+/* Returns a put that does not make the files larger: ask_quota has written a value of the same size. */
+static struct kv_op put_steady(struct operation *operation)
+{
+    struct bytes value = value_of(operation, STEADY_SIZE);
+    return put_op(STEADY_KEY, bytes_of(value.data, STEADY_SIZE), 0);
+}
+
 static void ask_put(struct world *world, struct client *client, struct operation *operation)
 {
-    bool is_huge = world->clients->has_quota && rand_below(&client->rand, 4) == 0;
-    operation->ops[0] =
-        is_huge ? put_op(text_in(&operation->arena, "/huge"), value_of(operation, SIM_HUGE_BYTES), 0)
-                : put_op(draw_key(world, client, &operation->arena),
-                         draw_value(world, client, operation), 0);
+    bool may_fill = sim_files_may_fill(world->params);
+    if (world->clients->has_quota && rand_below(&client->rand, may_fill ? 2 : 4) == 0)
+        operation->ops[0] = put_huge(world, client, operation);
+    else if (may_fill && rand_below(&client->rand, 8) == 0)
+        operation->ops[0] = put_steady(operation);
+    else
+        operation->ops[0] = put_op(draw_key(world, client, &operation->arena),
+                                   draw_value(world, client, operation), 0);
     ask_txn(operation, 1, 0, 0);
 }
 
@@ -166,14 +194,20 @@ static void ask_compare(struct world *world, struct client *client, struct opera
 
 static void ask_delete(struct world *world, struct client *client, struct operation *operation)
 {
+    bool may_fill = sim_files_may_fill(world->params);
     struct kv_delete del = {.key = draw_key(world, client, &operation->arena)};
     if (operation->kind == OP_DELETE_RANGE) {
         del.key = text_in(&operation->arena, "/k/%02" PRIu64 "/", rand_below(&client->rand, 3));
         del.range_end = text_in(&operation->arena, "%.*s0", (int)del.key.size - 1, del.key.data);
+    } else if (may_fill && rand_below(&client->rand, 8) == 0) {
+        del.key = draw_huge_key(world, client, &operation->arena);
     }
     operation->ops[0] = (struct kv_op){.kind = KV_OP_DELETE, .del = del};
-    operation->ops[1] = put_op(text_in(&operation->arena, "/log/%" PRIu64, client->number),
-                               draw_value(world, client, operation), 0);
+    if (may_fill && world->clients->healed_ns)
+        operation->ops[1] = put_steady(operation);
+    else
+        operation->ops[1] = put_op(text_in(&operation->arena, "/log/%" PRIu64, client->number),
+                                   draw_value(world, client, operation), 0);
     ask_txn(operation, 2, 0, 0);
 }
 
@@ -224,12 +258,13 @@ static void ask_lease(struct world *world, struct client *client, struct operati
     }
 }
 
-/* The smallest that is accepted. Live values never fill it: see large_bytes. */
+/* The smallest that is accepted. */
 static void ask_quota(struct operation *operation)
 {
     operation->request.privileged = true;
     operation->ops[0] = put_op(BYTES_LITERAL(KV_CONFIG_PREFIX "quota"), BYTES_LITERAL("1048576"), 0);
-    ask_txn(operation, 1, 0, 0);
+    operation->ops[1] = put_steady(operation);
+    ask_txn(operation, 2, 0, 0);
 }
 
 /* After the healing nobody is done before all have written. */
@@ -239,7 +274,8 @@ static bool wants_more(const struct clients *clients)
            (clients->healed_ns && !clients_have_written(clients));
 }
 
-/* After the healing every other request is a put, until one was acknowledged. */
+/* After the healing every other request is a write, until one was acknowledged. If the files may fill the quota, it is a
+ * deletion with a put that does not make them larger. */
 static bool must_write(const struct world *world, struct client *client)
 {
     if (!world->clients->healed_ns || world->is_ruined || client->has_written)
@@ -257,7 +293,7 @@ static enum operation_kind draw_kind(struct world *world, struct client *client)
     if (PARAM(world->params, large_bytes) && !world->clients->has_quota && client->number == 1)
         return OP_QUOTA;
     if (must_write(world, client))
-        return OP_PUT;
+        return sim_files_may_fill(world->params) ? OP_DELETE : OP_PUT;
     if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, compactions))
         return OP_COMPACT;
     /* Older programs had no scrubs, restores and pins. */
@@ -266,7 +302,7 @@ static enum operation_kind draw_kind(struct world *world, struct client *client)
         return OP_SCRUB;
     if (client->has_erased && rand_below(&client->rand, 8) == 0)
         return OP_SCRUB;
-    if (client->has_erased && !PARAM(world->params, large_bytes) && rand_below(&client->rand, 2))
+    if (client->has_erased && sim_has_restores(world->params) && rand_below(&client->rand, 2))
         return OP_RESTORE;
     if (has_past && (int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, erasures))
         return rand_below(&client->rand, 2) ? OP_ERASE : OP_SECRET;
@@ -327,7 +363,7 @@ static enum operation_outcome outcome_of(enum err_code code)
 static void remember(struct client *client, const struct operation *operation)
 {
     const struct kv_request *request = &operation->request;
-    if (operation->kind == OP_PUT) {
+    if (operation->kind == OP_PUT && !bytes_equal(operation->ops[0].put.key, STEADY_KEY)) {
         client->seen_key = operation->ops[0].put.key;
         client->seen_revision = request->revision;
     } else if (operation->kind == OP_GET) {

@@ -45,7 +45,7 @@ static void list_rows(struct client *client, struct store *store, const char *pr
 static void list_some(struct client *client, const struct world *world, struct store *store,
                       struct buf *list)
 {
-    static const char *const others[] = {"/huge",         "/log/",        PIN_DATA_PREFIX,
+    static const char *const others[] = {HUGE_FOLDER,     "/log/",        PIN_DATA_PREFIX,
                                          PIN_DATA_PREFIX, KV_META_PREFIX, KV_NOTE_KEY};
     uint64_t number = rand_below(&client->rand, (uint64_t)PARAM(world->params, keys));
     char key[64];

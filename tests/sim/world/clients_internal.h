@@ -94,6 +94,7 @@ struct watcher {
 };
 
 #define PINS_KNOWN 6
+#define HUGE_FOLDER "/huge"
 
 struct clients {
     struct client *clients;

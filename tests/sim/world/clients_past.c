@@ -15,10 +15,8 @@ enum operation_kind past_draw_kind(const struct world *world, struct client *cli
         OP_SECRET,  OP_SECRET,  OP_LOG, OP_LOG, OP_TIME,  OP_TIME,    OP_RESTORE,
         OP_RESTORE, OP_RESTORE, OP_PIN, OP_PIN, OP_UNPIN, OP_GET_PIN, OP_GET_PIN};
     enum operation_kind kind = kinds[rand_below(&client->rand, ARRAY_COUNT(kinds))];
-    /* With large_bytes, the quota is small. The model does not know the size of the records that
-     * restores and pins write, and so could not predict when that quota is full. */
     bool has_records = kind != OP_SECRET && kind != OP_LOG && kind != OP_TIME;
-    if (has_records && PARAM(world->params, large_bytes))
+    if (has_records && !sim_has_restores(world->params))
         return OP_SECRET;
     return kind == OP_GET_PIN && !world->clients->pin_count ? OP_PIN : kind;
 }
@@ -29,11 +27,12 @@ struct bytes past_secret(uint64_t tag, char ret[SECRET_SIZE])
     return bytes_of_text(ret);
 }
 
-static struct history_scope draw_folder(struct client *client)
+static struct history_scope draw_folder(struct client *client, const struct operation *operation)
 {
-    static const char *const folders[] = {"/k", "/k/00", "/k/01", "/k/02"};
-    return (struct history_scope){
-        HISTORY_TREE, bytes_of_text(folders[rand_below(&client->rand, ARRAY_COUNT(folders))])};
+    static const char *const folders[] = {"/k", "/k/00", "/k/01", "/k/02", HUGE_FOLDER};
+    size_t count = ARRAY_COUNT(folders) - !sim_files_may_fill(operation->world->params);
+    return (struct history_scope){HISTORY_TREE,
+                                  bytes_of_text(folders[rand_below(&client->rand, count)])};
 }
 
 /* Returns the revision that reads one of the last pins. That pin may have been released. */
@@ -58,7 +57,7 @@ static kv_rev draw_source(struct client *client, const struct operation *operati
 static void ask_change(struct client *client, struct operation *operation)
 {
     struct history_change *change = &operation->change;
-    *change = (struct history_change){.scope = draw_folder(client)};
+    *change = (struct history_change){.scope = draw_folder(client, operation)};
     operation->request.kind = KV_HISTORY_CHANGE;
     operation->request.change = change;
     operation->request.privileged = true;
@@ -83,8 +82,10 @@ static void ask_query(struct client *client, struct operation *operation, struct
     operation->request.query = &operation->query;
     operation->request.privileged = true;
     if (operation->kind == OP_LOG) {
-        operation->query = (struct history_query){
-            .kind = HISTORY_LOG, .scope = draw_folder(client), .limit = 8, .want_notes = true};
+        operation->query = (struct history_query){.kind = HISTORY_LOG,
+                                                  .scope = draw_folder(client, operation),
+                                                  .limit = 8,
+                                                  .want_notes = true};
         return;
     }
     uint64_t span = rand_below(&client->rand, 2) ? 5 * NS_PER_S : 100 * NS_PER_MS;

@@ -9,7 +9,6 @@
 #include "proto/base/mem.h"
 #include "proto/erasure.h"
 #include "proto/kv_pb.h"
-#include "proto/quota_room.h"
 
 #define NUMBERS_MAX SESSION_OPEN_MAX
 #define QUOTA_SMALL MIB                 /* what clients set it to */
@@ -57,10 +56,9 @@ struct sim_model {
     size_t time_count, time_capacity;
     bool was_set_back;
     kv_rev revision, floor, erased_floor;
-    uint64_t overdraft;                 /* of used: what mounts took while space was short */
     kv_time clock;
     bool is_alarmed;                    /* what puts, or grants, is refused */
-    uint64_t quota, used;               /* bytes */
+    struct sim_quota quota;
     kv_rev *due;                        /* compactions that the quota has not got the bytes of */
     size_t due_count, due_capacity;
     struct arena values;
@@ -82,7 +80,7 @@ struct sim_model *sim_model_new(void)
 {
     struct sim_model *model = mem_xzalloc(sizeof *model);
     model->revision = 1;
-    model->quota = QUOTA_DEFAULT;
+    model->quota.limit = QUOTA_DEFAULT;
     return model;
 }
 
@@ -152,6 +150,12 @@ static const struct sim_version *live(const struct sim_key *key)
     return last && !last->is_deleted ? last : NULL;
 }
 
+/* Returns what a version, which may be NULL, adds to the files. */
+static int64_t file_bytes(struct bytes key, const struct sim_version *version)
+{
+    return version ? (int64_t)(key.size + version->value.size) : 0;
+}
+
 const struct sim_version *sim_model_at(const struct sim_model *model, struct bytes key,
                                        kv_rev revision)
 {
@@ -218,9 +222,10 @@ static void put(struct sim_model *model, struct bytes key, struct bytes value, i
     struct sim_key *one = key_get(model, key);
     const struct sim_version *before = live(one);
     kv_rev revision = model->revision + 1;
-    model->used += key.size + value.size;
+    uint64_t bytes = key.size + value.size;
+    sim_quota_charge(&model->quota, bytes, (int64_t)bytes - file_bytes(key, before));
     if (bytes_equal(key, BYTES_LITERAL(KV_CONFIG_PREFIX "quota")))
-        model->quota = QUOTA_SMALL;
+        model->quota.limit = QUOTA_SMALL;
     push(model, one, (struct sim_version){
                          .revision = revision,
                          .create_revision = before ? before->create_revision : revision,
@@ -233,9 +238,10 @@ static void put(struct sim_model *model, struct bytes key, struct bytes value, i
 
 static void delete_one(struct sim_model *model, struct sim_key *key)
 {
+    sim_quota_charge(&model->quota, key->key.size, -file_bytes(key->key, live(key)));
+    sim_quota_touch_records(&model->quota, 1);
     push(model, key, (struct sim_version){.revision = model->revision + 1, .is_deleted = true});
     model->deleted++;
-    model->used += key->key.size;
 }
 
 static bool is_system(struct bytes key)
@@ -243,14 +249,17 @@ static bool is_system(struct bytes key)
     return bytes_starts_with(key, BYTES_LITERAL(KV_SYSTEM_PREFIX));
 }
 
+static bool is_deleted_by(const struct sim_key *key, const struct kv_delete *del)
+{
+    return live(key) && !is_system(key->key) &&
+           sim_model_covers(key->key, del->key, del->range_end);
+}
+
 static void delete_range(struct sim_model *model, const struct kv_delete *del)
 {
-    for (size_t i = 0; i < model->key_count; i++) {
-        struct sim_key *key = model->keys[i];
-        if (live(key) && !is_system(key->key) &&
-            sim_model_covers(key->key, del->key, del->range_end))
-            delete_one(model, key);
-    }
+    for (size_t i = 0; i < model->key_count; i++)
+        if (is_deleted_by(model->keys[i], del))
+            delete_one(model, model->keys[i]);
 }
 
 /* ---- leases ---- */
@@ -278,27 +287,17 @@ static int64_t raised(int64_t ttl_s)
     return ttl_s < least ? least : ttl_s;
 }
 
-static void credit(struct sim_model *model, uint64_t bytes)
-{
-    model->used -= bytes < model->used ? bytes : model->used;
-    model->overdraft -= bytes < model->overdraft ? bytes : model->overdraft;
-}
-
 static enum err_code lease_grant(struct sim_model *model, int64_t id, int64_t ttl_s, uint64_t owner, raft_index index)
 {
     if (lease_find(model, id))
         return ERR_EXISTS;
-    bool is_short = model->is_alarmed || model->used + LEASE_BYTES > model->quota;
-    if (is_short && (!owner || model->overdraft + LEASE_BYTES > QUOTA_OVERDRAFT_MAX))
+    if (sim_quota_admit_lease(&model->quota, owner != 0, model->is_alarmed))
         return ERR_NO_SPACE;
-    if (owner)
-        model->overdraft = is_short ? model->overdraft + LEASE_BYTES : 0;
     size_t place = lease_place(model, id);
     GROW(model->leases, model->lease_count, model->lease_capacity);
     memmove(&model->leases[place + 1], &model->leases[place],
             (model->lease_count - place) * sizeof model->leases[0]);
     model->leases[place] = (struct sim_lease){id, raised(ttl_s), index, owner};
-    model->used += LEASE_BYTES;
     model->lease_count++;
     return ERR_OK;
 }
@@ -313,7 +312,7 @@ static enum err_code lease_end(struct sim_model *model, int64_t id)
         if (version && version->lease == id)
             delete_one(model, model->keys[i]);
     }
-    credit(model, LEASE_BYTES);
+    sim_quota_end_lease(&model->quota);
     model->lease_count--;
     memmove(&model->leases[place], &model->leases[place + 1],
             (model->lease_count - place) * sizeof model->leases[0]);
@@ -372,35 +371,37 @@ static enum err_code check_leases(const struct sim_model *model, const struct kv
     return ERR_OK;
 }
 
-static uint64_t count_live_bytes(const struct sim_model *model)
+static int64_t deleted_bytes(const struct sim_model *model, const struct kv_delete *del)
 {
-    uint64_t bytes = model->lease_count * LEASE_BYTES;
-    for (size_t i = 0; i < model->key_count; i++) {
-        const struct sim_version *version = live(model->keys[i]);
-        bytes += version ? model->keys[i]->key.size + version->value.size : 0;
-    }
+    int64_t bytes = 0;
+    for (size_t i = 0; i < model->key_count; i++)
+        if (is_deleted_by(model->keys[i], del))
+            bytes += file_bytes(model->keys[i]->key, live(model->keys[i]));
     return bytes;
 }
 
-/* Settings are always let in; what deletes something has a reserve. */
-static enum err_code check_quota(const struct sim_model *model, const struct kv_op *ops, size_t count,
-                                 struct sim_effect *ret)
+/* Settings are always let in. No txn of the clients changes a key twice. */
+static enum err_code check_quota(struct sim_model *model, const struct kv_op *ops, size_t count)
 {
-    uint64_t bytes = 0, bound = model->quota;
-    bool has_put = false;
+    uint64_t bytes = 0;
+    int64_t growth = 0;
+    bool has_put = false, deletes = false;
     for (size_t i = 0; i < count; i++) {
-        if (ops[i].kind == KV_OP_DELETE)
-            bound = model->quota + QUOTA_RESERVE + model->overdraft;
+        if (ops[i].kind == KV_OP_DELETE) {
+            deletes = true;
+            growth -= deleted_bytes(model, &ops[i].del);
+        }
         if (ops[i].kind != KV_OP_PUT)
             continue;
-        bytes += ops[i].put.key.size + ops[i].put.value.size;
-        has_put |= !is_system(ops[i].put.key);
+        struct bytes key = ops[i].put.key;
+        bytes += key.size + ops[i].put.value.size;
+        if (is_system(key))
+            continue;
+        has_put = true;
+        growth += (int64_t)(key.size + ops[i].put.value.size) -
+                  file_bytes(key, live(key_find(model, key)));
     }
-    if (!has_put || model->used + bytes <= bound)
-        return ERR_OK;
-    struct quota_usage usage = {.used = model->used, .live = count_live_bytes(model), .limit = model->quota};
-    ret->fits_live = bytes <= quota_room(&usage);
-    return ERR_NO_SPACE;
+    return has_put ? sim_quota_admit_txn(&model->quota, bytes, growth, deletes) : ERR_OK;
 }
 
 static enum err_code apply_txn(struct sim_model *model, const struct kv_txn *txn,
@@ -411,7 +412,7 @@ static enum err_code apply_txn(struct sim_model *model, const struct kv_txn *txn
     size_t count = ret->succeeded ? txn->success_count : txn->failure_count;
     enum err_code code = check_leases(model, ops, count);
     if (code == ERR_OK)
-        code = check_quota(model, ops, count, ret);
+        code = check_quota(model, ops, count);
     for (size_t i = 0; code == ERR_OK && i < count; i++)
         switch (ops[i].kind) {
         case KV_OP_PUT:
@@ -443,7 +444,7 @@ static enum err_code apply_compacted(struct sim_model *model, const struct entry
         if (model->due[i] != request->compact.revision)
             continue;
         model->due[i] = model->due[--model->due_count];
-        credit(model, request->compacted_bytes);
+        sim_quota_credit(&model->quota, request->compacted_bytes);
         break;
     }
     return ERR_OK;
@@ -531,12 +532,39 @@ static bool needs_erased(const struct sim_model *model, const struct history_cha
     return false;
 }
 
+static uint64_t inline_bytes(const struct sim_version *version)
+{
+    return version && version->value.size <= VALUE_INLINE_MAX ? version->value.size : 0;
+}
+
+/* A value that is not inline is shared with its source. If that is a pin, it counts among the files already. */
+static enum err_code admit_restore(struct sim_model *model, const struct history_change *change,
+                                   kv_rev source)
+{
+    struct sim_plan plan = {0};
+    bool creates = false;
+    for (size_t i = 0; i < model->key_count; i++) {
+        const struct sim_key *key = model->keys[i];
+        const struct sim_version *old = sim_model_at(model, key->key, source), *now = live(key);
+        if (!is_restored(model, change, key, source) || (old ? !needs_put(key, old) : !now))
+            continue;
+        creates |= old != NULL;
+        plan.paths++;
+        plan.copied += inline_bytes(old);
+        plan.growth += file_bytes(key->key, old) - file_bytes(key->key, now);
+        size_t replaced = now ? now->value.size : 0;
+        if (kv_is_pin(change->revision) && old && !inline_bytes(old) && old->value.size > replaced)
+            plan.growth -= (int64_t)(old->value.size - replaced);
+    }
+    if (!creates)
+        return ERR_OK;
+    return model->is_alarmed ? ERR_NO_SPACE : sim_quota_admit_plan(&model->quota, &plan);
+}
+
 static enum err_code restore(struct sim_model *model, const struct history_change *change, kv_rev source)
 {
-    for (size_t i = 0; i < model->key_count && model->is_alarmed; i++)
-        if (is_restored(model, change, model->keys[i], source) &&
-            needs_put(model->keys[i], sim_model_at(model, model->keys[i]->key, source)))
-            return ERR_NO_SPACE;
+    if (admit_restore(model, change, source))
+        return ERR_NO_SPACE;
     for (size_t i = 0; i < model->key_count; i++) {
         struct sim_key *key = model->keys[i];
         const struct sim_version *old = sim_model_at(model, key->key, source);
@@ -558,8 +586,21 @@ static enum err_code restore(struct sim_model *model, const struct history_chang
 
 static enum err_code pin(struct sim_model *model, const struct history_change *change, kv_rev source)
 {
-    if (model->is_alarmed)
+    struct sim_plan plan = {.growth = 1, .is_pin = true, .is_of_present = !change->revision};
+    uint64_t shared = 0;
+    for (size_t i = 0; i < model->key_count; i++) {
+        struct bytes key = model->keys[i]->key;
+        const struct sim_version *old = sim_model_at(model, key, source);
+        if (!old || !sim_model_in_scope(&change->scope, key))
+            continue;
+        plan.paths++;
+        plan.copied += inline_bytes(old);
+        plan.growth += (int64_t)(key.size + inline_bytes(old));
+        shared += old->value.size - inline_bytes(old);
+    }
+    if (model->is_alarmed || sim_quota_admit_plan(&model->quota, &plan))
         return ERR_NO_SPACE;
+    model->quota.pinned += shared;
     bool knows = knows_leases(model, change);
     GROW(model->pins, model->pin_count, model->pin_capacity);
     model->pins[model->pin_count++] = (struct sim_pin){
@@ -567,6 +608,7 @@ static enum err_code pin(struct sim_model *model, const struct history_change *c
         .name = arena_copy(&model->values, change->name),
         .source = source,
         .knows_leases = knows,
+        .plan = plan,
         .created = model->revision + 1};
     return ERR_OK;
 }
@@ -577,8 +619,10 @@ static enum err_code apply_history(struct sim_model *model, const struct history
 {
     struct sim_pin *named = change->action == HISTORY_RESTORE ? NULL : pin_named(model, change);
     *ret = (struct note){.action = change->action, .pin = change->name};
-    if (change->action == HISTORY_UNPIN && named)
+    if (change->action == HISTORY_UNPIN && named) {
         named->released = model->revision + 1;
+        sim_quota_touch_plan(&model->quota, &named->plan);
+    }
     if (change->action == HISTORY_UNPIN)
         return named ? ERR_OK : ERR_NOT_FOUND;
     enum err_code code = named ? ERR_EXISTS : find_source(model, change, &ret->source);
@@ -624,7 +668,7 @@ static bool erase_copy(struct sim_model *model, const struct erasure_version *li
     return true;
 }
 
-/* Values are shared only after restores and pins, when the quota is not exact anyway. */
+/* Values are shared only after restores and pins. The ledger then tells what an erasure has freed. */
 static bool erase_version(struct sim_model *model, const struct erasure_version *listed, kv_rev bound, raft_index index)
 {
     struct sim_key *key = is_system(listed->key) ? NULL : key_find(model, listed->key);
@@ -635,7 +679,7 @@ static bool erase_version(struct sim_model *model, const struct erasure_version 
             continue;
         version->erased = index;
         version->erased_by = model->revision + 1;
-        credit(model, version->value.size);
+        sim_quota_credit(&model->quota, version->value.size);
         return true;
     }
     return false;
@@ -647,6 +691,7 @@ static enum err_code apply_erasure(struct sim_model *model, const struct history
     struct erasure_cursor cursor = {.list = cursor_of(change->edits)};
     if (change->revision > model->revision)
         return ERR_FUTURE;
+    sim_quota_touch_records(&model->quota, 1);
     while (erasure_cursor_next(&cursor))
         if (cursor.version.sub != SIM_SUB_MISSING)
             ret->has_erased |= (pin_is_copy(cursor.version.key) ? erase_copy : erase_version)(model, &cursor.version,
@@ -812,7 +857,8 @@ static enum err_code apply_request(struct sim_model *model, const struct entry_r
         return ERR_OK;
     case ENTRY_TXN: return apply_txn(model, &request->txn, ret);
     case ENTRY_COMPACT:
-        ret->is_shortened = !request->session && request->number == KV_HISTORY_QUOTA;
+        if (!request->session && request->number == KV_HISTORY_QUOTA)
+            ret->shortens = request->compact.revision;
         if (request->compact.scrub && request->compact.revision <= model->floor)
             return ERR_OK;
         return apply_compact(model, request->compact.revision);
@@ -846,11 +892,12 @@ static void do_request(struct sim_model *model, const struct entry_request *requ
     model->first_event = before;
     model->deleted = 0;
     struct note note = {0};
-    bool is_erasure = request->kind == ENTRY_HISTORY && request->change.action == HISTORY_ERASE;
+    ret->is_of_history = request->kind == ENTRY_HISTORY;
+    bool is_erasure = ret->is_of_history && request->change.action == HISTORY_ERASE;
     ret->code = is_erasure                       ? apply_erasure(model, &request->change, index, ret)
                 : request->kind == ENTRY_HISTORY ? apply_history(model, &request->change, &note, ret)
                                                  : apply_request(model, request, index, ret);
-    if (ret->has_erased && request->author.size)        /* the leader's own erasures make no revision */
+    if (ret->has_erased && request->author.size) /* one without a note makes no revision */
         note.action = HISTORY_ERASE;
     ret->changed = model->event_count > before || (!ret->code && note.action && note.action != HISTORY_RESTORE);
     if (ret->changed && request->author.size)
@@ -886,7 +933,7 @@ static void do_in_session(struct sim_model *model, const struct entry_request *r
 }
 
 void sim_model_apply(struct sim_model *model, raft_index index, enum entry_type type,
-                     struct bytes payload, struct sim_effect *ret)
+                     struct bytes payload, const struct sim_ledger *ledger, struct sim_effect *ret)
 {
     struct entry_request request;
     *ret = (struct sim_effect){.revision = model->revision};
@@ -897,8 +944,8 @@ void sim_model_apply(struct sim_model *model, raft_index index, enum entry_type 
     sessions_expire(model);
     arena_clear(&model->scratch);
     CHECK(entry_request_decode(payload, &model->scratch, &request, NULL) == ERR_OK);
-    ret->session = request.session;
-    ret->number = request.number;
+    sim_quota_begin(&model->quota, ledger, request.quota_base,
+                    model->floor < model->revision || model->due_count);
     if (request.kind == ENTRY_SESSION_OPEN)
         session_open(model, index);
     else if (request.session)
@@ -907,6 +954,16 @@ void sim_model_apply(struct sim_model *model, raft_index index, enum entry_type 
         do_request(model, &request, index, ret);
     ret->session = request.session;
     ret->number = request.number;
+    ret->quota = sim_quota_end(&model->quota);
+}
+
+void sim_model_set_level(struct sim_model *model, unsigned level)
+{
+    sim_quota_set_level(&model->quota, level);
+}
+const struct sim_quota *sim_model_quota(const struct sim_model *model)
+{
+    return &model->quota;
 }
 
 kv_rev sim_model_revision(const struct sim_model *model) { return model->revision; }

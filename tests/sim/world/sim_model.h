@@ -2,14 +2,14 @@
  * replayed in it one by one; it says what each must have answered, and what stood where at any revision.
  *
  * It knows what clients of the simulator ask for: txns of puts, deletes, ranges and compares without nesting,
- * compactions, leases, sessions, the quota, notes, restores, pins and erasures; not renames, records, names. Restores and pins
- * write records, so its quota is not exact after them.
+ * compactions, leases, sessions, the quota, notes, restores, pins and erasures; not renames, records, names.
  */
 #ifndef TESTS_SIM_SIM_MODEL_H
 #define TESTS_SIM_SIM_MODEL_H
 
 #include "proto/base/entry.h"
 #include "proto/history.h"
+#include "tests/sim/world/sim_quota.h"
 
 struct sim_version {
     kv_rev revision, create_revision;
@@ -45,8 +45,9 @@ struct sim_effect {
     bool has_erased;                /* a version */
     bool needs_erased;              /* a restore or pin was refused for that */
     bool raises_alarm;
-    bool is_shortened;              /* a leader compacted the history for the quota */
-    bool fits_live;                 /* refused by the quota, although it is within quota_room */
+    bool is_of_history; /* a restore or a pin, or the like */
+    kv_rev shortens;    /* a member asks to compact up to here for the quota; 0: no */
+    struct sim_verdict quota;
 };
 
 struct sim_lease {
@@ -70,6 +71,7 @@ struct sim_pin {
     kv_rev source;                  /* what it shows; never a pin */
     kv_rev created, released;       /* 0: not yet */
     bool knows_leases;
+    struct sim_plan plan;
 };
 
 struct sim_model;
@@ -77,10 +79,13 @@ struct sim_model;
 struct sim_model *sim_model_new(void);
 void sim_model_free(struct sim_model *model);
 
-/* The next entry: index counts up. */
+/* The next entry: index counts up. ledger may be NULL if the quota is too large to matter. */
 void sim_model_apply(struct sim_model *model, raft_index index, enum entry_type type,
-                     struct bytes payload, struct sim_effect *ret);
+                     struct bytes payload, const struct sim_ledger *ledger, struct sim_effect *ret);
+/* Sets the feature level for the following entries. */
+void sim_model_set_level(struct sim_model *model, unsigned level);
 
+const struct sim_quota *sim_model_quota(const struct sim_model *model);
 kv_rev sim_model_revision(const struct sim_model *model);
 kv_rev sim_model_floor(const struct sim_model *model);
 /* The higher of that and the erased floor. */

@@ -82,6 +82,31 @@ static void focus_on_space(struct sim_params *params)
     value[SIM_squeeze] = 1000;
 }
 
+/* The files fill the quota, and the history its ceiling. In most of these runs the level rises meanwhile, which needs a
+ * restart of each old host, and then a leader that hears all members. */
+static void focus_on_quota(struct sim_params *params, struct rand *rand)
+{
+    static const enum sim_param halved[] = {SIM_half,    SIM_bridge, SIM_one_way,
+                                            SIM_isolate, SIM_flap,   SIM_lost};
+    int64_t *value = params->value;
+    for (size_t i = 0; i < ARRAY_COUNT(halved); i++)
+        value[halved[i]] /= 2;
+    value[SIM_large_bytes] = 2000 + value[SIM_large_bytes] * 9 / 10;
+    value[SIM_huge_keys] = 12 + value[SIM_huge_keys] / 2;
+    value[SIM_clients] += value[SIM_clients] < 3 ? 2 : 0;
+    value[SIM_operations] = 700 + value[SIM_operations] / 3;
+    value[SIM_think_us] += 20000 * value[SIM_clients];
+    value[SIM_compactions] /= 8;
+    value[SIM_scrubs] /= 8;
+    value[SIM_erasures] /= 4;
+    value[SIM_leases] /= 2;
+    value[SIM_past] = 50 + value[SIM_past] / 2;
+    value[SIM_kill] += 100;
+    value[SIM_stop] += 50;
+    value[SIM_old_logs] = 0;
+    value[SIM_old] = rand_below(rand, 4) ? 500 : 0;
+}
+
 #define DRAW_FROM(rand, choices) ((choices)[rand_below((rand), ARRAY_COUNT(choices))])
 
 /* The members have the program's own limits, on a net and disks that are fast until the run slows them down. */
@@ -133,13 +158,15 @@ void sim_params_draw(struct sim_params *params, uint64_t seed)
     /* Three and five are what people run. */
     if (rand_below(&rand, 2) == 0)
         params->value[SIM_members] = 3 + 2 * (int64_t)rand_below(&rand, 2);
-    /* Restores and pins need the default quota (past_draw_kind). */
+    /* Restores and pins are refused less often with the default quota. */
     if (params->value[SIM_past] && rand_below(&rand, 3) == 0)
         params->value[SIM_large_bytes] = 0;
     if (seed % SIM_READ_SEED_STEP == 0)
         focus_on_reads(params, &rand);
     if (sim_seed_is_of_space(seed))
         focus_on_space(params);
+    if (sim_seed_is_of_quota(seed))
+        focus_on_quota(params, &rand);
     if (sim_seed_is_slow(seed))
         focus_on_slowness(params, &rand);
 }

@@ -26,7 +26,7 @@
     X(message_bytes, 1, 20000, "of entries in one append, at most")                                \
     X(inflight, 1, 64, "appends to one member that are not answered")                              \
     X(inflight_bytes, 20000, 200000, "of entries in them")                                         \
-    X(uncommitted_bytes, 10000, 400000, "of a leader, then it takes no more")                     \
+    X(uncommitted_bytes, 10000, 400000, "of a leader, then it takes no more")                      \
     X(store_log_kib, 2, 64, "written before the store's tables become durable")                    \
     X(delay_us, 20, 5000, "of a message, at least")                                                \
     X(delay_spread_us, 0, 60000, "more, at most")                                                  \
@@ -75,14 +75,16 @@
     X(asks, 0, 1000, "of 1000 changes, those that the leader is asked for by frames")              \
     X(keep_unsynced, 0, 1000, "sectors that stay at a loss of power, of 1000")                     \
     X(torn, 0, 300, "of those that do not, written in part")                                       \
-    X(joining, 0, 1000, "of 1000 hosts that come, those that ask to join and to vote by themselves")\
+    X(joining, 0, 1000,                                                                            \
+      "of 1000 hosts that come, those that ask to join and to vote by themselves")                 \
     X(io_error, 0, 40, "of a call that is no flush")                                               \
     X(stop, 0, 100, "one is asked to end")                                                         \
-    X(old, 0, 1000, "of 1000 first members, those whose program knows LEVEL_SERVED, until a restart") \
-    X(large_bytes, 0, 24000, "at most, of values where the quota is 1 MiB; 0: the default quota") \
+    X(old, 0, 1000,                                                                                \
+      "of 1000 first members, those whose program lacks the last level, until a restart")          \
+    X(large_bytes, 0, 24000, "at most, of values where the quota is 1 MiB; 0: the default quota")  \
     X(move, 0, 30, "a host starts at a new address")                                               \
     X(store_error, 0, 100, "of the disk under a store")                                            \
-    X(disaster, 0, 3000, "chance, of 1000, of a rollback, clone or recovery in the end")         \
+    X(disaster, 0, 3000, "chance, of 1000, of a rollback, clone or recovery in the end")           \
     X(past, 0, 400, "of 1000 operations: restores, pins, secrets, queries of history")             \
     X(scrubs, 0, 30, "of 1000 operations")                                                         \
     X(readers, 0, 6000, "of 1000 hosts, those on which a process only reads")                      \
@@ -106,9 +108,11 @@
     X(old_logs, 0, 800, "chance, of 1000, that all begin below LEVEL_SERVED, and upgrade at once") \
     X(old_level, 0, 7, "that their programs know")                                                 \
     X(erasures, 0, 150, "of 1000 operations: erasures, and secrets for them")                      \
-    X(held_walks, 0, 1000, "of 1000 starts, those with a mount that delays compactions")
+    X(held_walks, 0, 1000, "of 1000 starts, those with a mount that delays compactions")           \
+    X(older, 0, 1500, "of 1000 old programs, those that know only LEVEL_SERVED")                   \
+    X(huge_keys, 0, 40, "with large_bytes; 0: one, and the files never fill the quota")
 
-/* With a small quota one key has values of this size: some written at once need more than is free. */
+/* With a small quota some keys have values of up to this size: several written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000
 
 /* Multiples of this are the seeds of runs that concentrate on reads. */
@@ -116,6 +120,12 @@
 
 /* Runs that concentrate on disk space. They are costly, so none is among the first seeds, which seeds.sh repeats. */
 static inline bool sim_seed_is_of_space(uint64_t seed) { return seed % 16 == 9; }
+
+/* Returns true for the seeds of runs that concentrate on the quota, unless they are slow. */
+static inline bool sim_seed_is_of_quota(uint64_t seed)
+{
+    return seed % 8 == 3;
+}
 
 /* Returns true for the seeds of slow runs (slow_run.h). */
 static inline bool sim_seed_is_slow(uint64_t seed) { return seed % 10 == 5; }
@@ -143,6 +153,18 @@ static inline uint64_t sim_uncommitted_bytes(const struct sim_params *params)
 {
     int64_t huge = PARAM(params, large_bytes) ? PARAM(params, clients) * 2 * SIM_HUGE_BYTES : 0;
     return (uint64_t)(PARAM(params, uncommitted_bytes) + huge);
+}
+
+/* Returns true if the files may fill the quota, so that a write which makes them larger may never succeed. */
+static inline bool sim_files_may_fill(const struct sim_params *params)
+{
+    return PARAM(params, large_bytes) && PARAM(params, huge_keys);
+}
+
+/* Returns true if clients restore and pin. Pins and the reserve of restores can fill a small quota. */
+static inline bool sim_has_restores(const struct sim_params *params)
+{
+    return !PARAM(params, large_bytes) || PARAM(params, huge_keys);
 }
 
 /* Returns the slow hosts of a slow run, a bit each. */

@@ -17,7 +17,6 @@
 #include "cluster/peer/frame.h"
 #include "tests/helpers/frame.h"
 
-#define CLUSTER_ID 0x5eed
 #define STEPS_AT_ONCE_MAX 200000    /* at one instant */
 
 /* ---- what everything notes ---- */
@@ -102,7 +101,10 @@ static unsigned draw_level(struct world *world)
         return (unsigned)PARAM(world->params, old_level);
     bool is_old = world->host_count <= (size_t)PARAM(world->params, members) &&
                   (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, old);
-    return is_old ? LEVEL_SERVED : LEVEL_KNOWN;
+    if (!is_old)
+        return LEVEL_KNOWN;
+    bool is_older = (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, older);
+    return is_older ? LEVEL_SERVED : LEVEL_KNOWN - 1;
 }
 
 struct sim_host *world_new_host(struct world *world)
@@ -119,7 +121,7 @@ struct sim_host *world_new_host(struct world *world)
     struct sim_host_options options = {
         .number = number,
         .seed = rand_u64(&world->rand),
-        .cluster_id = CLUSTER_ID,
+        .cluster_id = WORLD_CLUSTER_ID,
         .world_now_ns = &world->now_ns,
         .net = world->net,
         .log_size_max = (size_t)PARAM(world->params, store_log_kib) * 1024,
@@ -170,7 +172,8 @@ bool world_start_host(struct world *world, struct sim_host *host)
     size_t count = known_hosts(world, known);
     if (host->join)
         joiners_prepare(world, host);
-    if (host->counters.starts && host->level == LEVEL_SERVED && rand_below(&world->rand, 2))
+    if (host->counters.starts && host->level >= LEVEL_SERVED && host->level < LEVEL_KNOWN &&
+        rand_below(&world->rand, 2))
         host->level = LEVEL_KNOWN;
     host->read_leases = (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, read_leases);
     bool started =

@@ -21,11 +21,13 @@
 #include "tests/sim/world/sim_host.h"
 #include "tests/sim/world/sim_params.h"
 
+#define WORLD_CLUSTER_ID 0x5eed
 #define WORLD_HOSTS_MAX 40      /* ever; ids never come back */
 
 /* What happened how often; a run of many seeds in which one is zero has not tested it. Raised where it does
  * happen, and not where it is prepared: a link is cut for the two that used it, a disk's fault was met by a
  * process that lives, a change was answered, a transfer has made its leader. */
+/* clang-format off */
 #define WORLD_FAULTS(X)                                                                            \
     X(kills) X(stops) X(power_losses) X(everyone_lost_power) X(deaths_in_io) X(pauses) X(halves)            \
     X(bridges) X(one_ways) X(isolations) X(flaps) X(mends) X(clock_jumps) X(flush_errors)          \
@@ -37,14 +39,18 @@
     X(formings) X(emptied_voters) X(asks_granted) X(asks_refused) X(silent_flips) X(fenced)        \
     X(rebuilt_stores) X(elections) X(lease_renewals) X(lease_expiries)         \
     X(hung_flushes) X(slow_runs) \
-    X(upgrades) X(cold_upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
+    X(upgrades) X(cold_upgrades) X(rises_from_8) X(rises_from_9) \
+    X(shortened_histories) X(crowded_writes) X(shortened_below_10) X(crowded_below_10) \
+    X(refused_by_files) X(writes_at_full_quota) X(restores_in_quota) X(refused_changes) \
+    X(moves) X(refused_flushes) X(bad_tables) \
     X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
     X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
     X(squeezes) X(stalled_backups) X(disk_compactions) \
     X(notes) X(restores) X(pins) X(released_pins) X(resolved_times) X(scrubs) \
-    X(erasures) X(leaders_erasures) X(refused_erased) X(scrubbed_erasures) X(held_walks) X(erasures_at_walks) \
+    X(erasures) X(refused_erased) X(scrubbed_erasures) X(held_walks) X(erasures_at_walks) \
     X(rotten_values) X(rotten_tables) X(stalled_writers) X(repaired_values) X(repaired_stores) X(verifications) \
     X(suspends) X(ambushes) X(lease_reads) X(lease_stalls)
+/* clang-format on */
 
 enum world_fault {
 #define X(name) WORLD_##name,
