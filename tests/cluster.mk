@@ -100,6 +100,8 @@ UNIT += tests/unit/cluster/test_retainer tests/unit/cluster/test_retention
 tests_unit_cluster_test_retainer_SOURCES = tests/unit/cluster/test_retainer.c tests/sim/door/sim_worker.c
 tests_unit_cluster_test_retainer_LDADD = $(CLUSTER_LDADD)
 tests_unit_cluster_test_retention_LDADD = $(CLUSTER_LDADD)
+UNIT += tests/unit/cluster/test_held_level
+tests_unit_cluster_test_held_level_LDADD = $(DIRECTED_LDADD)
 
 UNIT += tests/unit/cluster/test_space
 tests_unit_cluster_test_space_SOURCES = tests/unit/cluster/test_space.c tests/sim/door/sim_worker.c

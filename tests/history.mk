@@ -25,6 +25,9 @@ tests_unit_history_test_undo_LDADD = $(TREE_TEST_LIBS)
 UNIT += tests/unit/history/test_edits
 tests_unit_history_test_edits_LDADD = $(TREE_TEST_LIBS)
 
+UNIT += tests/unit/history/test_quota
+tests_unit_history_test_quota_LDADD = $(TREE_TEST_LIBS)
+
 UNIT += tests/unit/history/test_random
 tests_unit_history_test_random_LDADD = $(TREE_TEST_LIBS)
 

@@ -13,6 +13,7 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
+#include "proto/pieces.h"
 #include "tests/helpers/store.h"
 
 struct walker {
@@ -180,7 +181,7 @@ struct totals {
     uint64_t large, owners;             /* versions with a value row, owners counted by value rows */
     uint64_t live_user_keys, live_other; /* with a head row of their own */
     uint64_t heads;
-    uint64_t live_bytes;
+    uint64_t live_bytes, staged_bytes;
     uint64_t leased, hanging;           /* live versions with a lease, key rows of leases */
 };
 
@@ -244,6 +245,8 @@ static enum err_code version_check(struct walker *walker, struct totals *totals,
         return ERR_OK;
     struct bytes system = BYTES_LITERAL(KV_SYSTEM_PREFIX);
     totals->live_bytes += live_bytes(buf_bytes(&walker->key), &walker->head);
+    if (walker->head.lease && piece_is_key(buf_bytes(&walker->key)))
+        totals->staged_bytes += live_bytes(buf_bytes(&walker->key), &walker->head);
     totals->live_user_keys += !bytes_starts_with(buf_bytes(&walker->key), system);
     totals->live_other += !names_covers(buf_bytes(&walker->key));
     totals->leased += walker->head.lease != 0;
@@ -325,6 +328,10 @@ static enum err_code totals_check(struct store *store, const struct totals *tota
     if (!code)
         code = equal("live bytes and their count", totals->live_bytes < used ? totals->live_bytes : used,
                      quota_live(store->quota), err);
+    /* Chunks that were staged below LEVEL_HISTORY_SPACE are not counted. */
+    uint64_t staged = quota_live(store->quota) - quota_files(store->quota);
+    if (!code && staged > totals->staged_bytes)
+        code = equal("staged bytes and their count", totals->staged_bytes, staged, err);
     return code ? code : equal("live keys and their count", totals->live_user_keys, keys, err);
 }
 

@@ -5,7 +5,6 @@
 
 #include "cluster/member/node_internal.h"
 #include "mvcc/store/store.h"
-#include "proto/pieces.h"
 #include "proto/quota_room.h"
 
 static struct store_history history_of(struct fixture *fixture)
@@ -67,7 +66,8 @@ static void a_file_is_written_many_times_the_quota(void **state)
         assert_ok(put_large(fixture, "/a", SIZE));
     struct store_history history = history_of(fixture);
     assert_int_equal(history.reason, KV_HISTORY_QUOTA);
-    assert_true(history.used > history.limit / 2); /* what fits stays */
+    uint64_t ceiling = quota_ceiling(history.limit, fixture->level);
+    assert_in_range(history.used, ceiling - ceiling / 8, ceiling); /* what fits stays */
 }
 
 /* No compaction could make such a write fit, so it is refused at once, and the remaining history
@@ -181,42 +181,49 @@ static void a_stored_history_means_seconds(void **state)
     assert_int_equal(history_of(fixture).floor, history_of(fixture).revision);
 }
 
-/* Fills the quota with ever smaller files. A refused write does not get the last of the history
- * (proto/quota_room.h), so the old version of /edited stays. */
-static void a_little_history_is_kept_from_writes(void **state)
+/* Fills the quota with ever smaller files. The old versions of /edited stay. */
+static void an_oversized_copy_spares_the_history(void **state)
 {
     struct fixture *fixture = *state;
     char key[] = "/A";
     set(fixture, "quota", "1048576");
-    assert_ok(put_large(fixture, "/edited", 2000));
-    assert_ok(put_large(fixture, "/edited", 2000));
+    for (int i = 0; i < 16; i++)
+        assert_ok(put_large(fixture, "/edited", SIZE));
     for (size_t size = SIZE; size; size /= 2) {
         while (put_large(fixture, key, size) == ERR_OK)
-            key[1]++;
+            assert_true(++key[1] < 'z');
         assert_true(size > 4000 || store_quota_is_full(node_store(fixture->node)));
     }
     assert_int_equal(history_of(fixture).floor, 0);
-    assert_true(store_quota_is_full(node_store(fixture->node)));
+    assert_in_range(history_of(fixture).files, MIB - 100, MIB + 100);
 }
 
-static void an_oversized_copy_spares_the_last_day(void **state)
+/* The files are from before the rise of the level, so only the proposer's base has them. */
+static void writers_stop_at_the_quota_together(void **state)
 {
     struct fixture *fixture = *state;
-    char key[16];
+    struct call calls[20];
+    char keys[ARRAY_COUNT(calls)][8];
+    size_t saved = 0;
     set(fixture, "quota", "1048576");
-    for (int i = 0; i < 8; i++)
-        assert_ok(put_large(fixture, "/old", SIZE));
-    kv_rev yesterday = history_of(fixture).revision;
-    sleep_through(fixture, (QUOTA_RECENT_S + 3600) * NS_PER_S);
-    for (int i = 0; i < 11; i++)
-        assert_ok(put_large(fixture, "/edited", 2000));
-    enum err_code code = ERR_OK;
-    for (int i = 0; i < 300; i++) {
-        snprintf(key, sizeof key, "/copy/%d", i);
-        code = put_large(fixture, key, 4000);
+    for (char key[] = "/a"; key[1] < 'a' + 10; key[1]++)
+        assert_ok(put_large(fixture, key, SIZE));
+    stop_clean(fixture);
+    fixture->level = LEVEL_KNOWN;
+    start(fixture);
+    for (size_t i = 0; i < ARRAY_COUNT(calls); i++) {
+        (void)snprintf(keys[i], sizeof keys[i], "/%zu", i);
+        submit_large(fixture, &calls[i], keys[i], SIZE);
     }
-    assert_int_equal(code, ERR_NO_SPACE);
-    assert_int_equal(history_of(fixture).floor, yesterday);
+    settle_writes(fixture);
+    for (size_t i = 0; i < ARRAY_COUNT(calls); i++) {
+        assert_true(calls[i].ended);
+        assert_true(calls[i].code == ERR_OK || calls[i].code == ERR_NO_SPACE);
+        saved += calls[i].code == ERR_OK;
+        kv_request_release(&calls[i].request);
+    }
+    assert_int_equal(saved, 17 - 10);
+    assert_int_equal(history_of(fixture).floor, 0);
 }
 
 static void end_call(struct fixture *fixture, struct call *call)
@@ -236,88 +243,39 @@ static void change_lease(struct fixture *fixture, enum kv_kind kind, uint64_t ow
     end_call(fixture, &call);
 }
 
-/* Writes 14 values, which needs quota. Returns true if nothing was compacted for them. */
-static bool saves_keep_history(struct fixture *fixture)
-{
-    for (char key[] = "/a"; key[1] < 'a' + 14; key[1]++)
-        assert_ok(put_large(fixture, key, SIZE));
-    assert_true(history_of(fixture).floor || store_erased_floor(node_store(fixture->node)));
-    return history_of(fixture).floor == 0;
-}
-
-static void data_that_was_never_saved_goes_before_the_history(void **state)
+static void history_goes_oldest_first_and_nothing_is_erased(void **state)
 {
     struct fixture *fixture = *state;
-    struct arena arena = {0};
     set(fixture, "quota", "1048576");
-    put_now(fixture, "/old", "1");
-    put_now(fixture, "/old", "2");
-    change_lease(fixture, KV_LEASE_GRANT, 1);
-    for (uint64_t id = 1; id <= 15; id++) {
-        struct call call = {.op = {.kind = KV_OP_PUT}, .request.privileged = true};
-        call.op.put = (struct kv_put){piece_key(id, &arena), bytes_of(large, SIZE), .lease = 7};
-        submit_op(fixture, &call);
-        end_call(fixture, &call);
-    }
-    change_lease(fixture, KV_LEASE_REVOKE, 1);
-    assert_true(saves_keep_history(fixture));
-    arena_release(&arena);
-}
-
-/* Creates and deletes count values. Each lives for life_s, and the next one follows after pause_s. */
-static void create_and_delete(struct fixture *fixture, int count, int64_t life_s, int64_t pause_s)
-{
-    set(fixture, "quota", "1048576");
-    for (int i = 0; i < count; i++) {
+    for (int i = 0; i < 40; i++) {
         struct call call = {.op = {.kind = KV_OP_DELETE, .del.key = BYTES_LITERAL("/copy")}};
         assert_ok(put_large(fixture, "/copy", SIZE));
-        sleep_through(fixture, life_s * NS_PER_S);
         submit_op(fixture, &call);
         end_call(fixture, &call);
-        sleep_through(fixture, pause_s * NS_PER_S);
+        sleep_through(fixture, NS_PER_S);
+        assert_int_equal(history_of(fixture).floor > 0, (i + 1L) * SIZE > 2L * MIB);
     }
-}
-
-static void a_burst_is_found_days_later(void **state)
-{
-    create_and_delete(*state, 15, 60, 0);
-    sleep_through(*state, 2 * QUOTA_RECENT_S * NS_PER_S);
-    assert_true(saves_keep_history(*state));
-}
-
-static void content_that_has_lived_for_over_an_hour_is_not_erased(void **state)
-{
-    struct fixture *fixture = *state;
-    create_and_delete(fixture, 6, 3700, 0);
-    assert_false(saves_keep_history(fixture));
     assert_int_equal(store_erased_floor(node_store(fixture->node)), 0);
 }
 
-static void less_than_a_quarter_in_each_hour_is_not_erased(void **state)
-{
-    struct fixture *fixture = *state;
-    create_and_delete(fixture, 15, 1, 1000);
-    assert_false(saves_keep_history(fixture));
-    assert_int_equal(store_erased_floor(node_store(fixture->node)), 0);
-}
-
-static void steady_writers_use_the_kept_history(void **state)
+static void a_small_file_is_rewritten_in_a_nearly_full_quota(void **state)
 {
     struct fixture *fixture = *state;
     set(fixture, "quota", "1048576");
     for (char key[] = "/a"; key[1] < 'a' + 17; key[1]++)
         assert_ok(put_large(fixture, key, SIZE));
     for (int i = 0; i < 200; i++)
-        assert_ok(put_large(fixture, "/edited", 500));
+        assert_ok(put_large(fixture, "/edited", 10000));
 }
 
 static void a_lease_gets_room(void **state)
 {
     struct fixture *fixture = *state;
-    for (int i = 0; i < 20; i++)
+    for (int i = 0; i < 40; i++)
         assert_ok(put_large(fixture, "/a", SIZE));
     set(fixture, "quota", "1048576");
-    assert_int_equal(history_of(fixture).floor, 0);
+    if (fixture->level < LEVEL_HISTORY_SPACE)
+        assert_int_equal(history_of(fixture).floor, 0);
     change_lease(fixture, KV_LEASE_GRANT, 0);
 }
 
@@ -399,24 +357,33 @@ static void a_compaction_does_not_wait_for_a_lost_quorum(void **state)
     kv_request_release(&call.request);
 }
 
+static int setup_old(void **state)
+{
+    return setup_member_of(state, 1, LEVEL_HISTORY_SPACE - 1);
+}
+
+#define OLD_MEMBER(test) {#test " at the old level", test, setup_old, teardown, NULL}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         MEMBER(a_file_is_written_many_times_the_quota),
+        OLD_MEMBER(a_file_is_written_many_times_the_quota),
         MEMBER(live_data_that_does_not_fit_is_refused),
+        OLD_MEMBER(live_data_that_does_not_fit_is_refused),
         MEMBER(writers_wait_for_room),
+        OLD_MEMBER(writers_wait_for_room),
         MEMBER(waiting_writers_are_told_that_the_member_stops),
         MEMBER(history_is_kept_for_its_time),
         MEMBER(a_history_needs_a_unit),
         MEMBER(a_stored_history_means_seconds),
-        MEMBER(a_little_history_is_kept_from_writes),
-        MEMBER(an_oversized_copy_spares_the_last_day),
-        MEMBER(data_that_was_never_saved_goes_before_the_history),
-        MEMBER(a_burst_is_found_days_later),
-        MEMBER(content_that_has_lived_for_over_an_hour_is_not_erased),
-        MEMBER(less_than_a_quarter_in_each_hour_is_not_erased),
-        MEMBER(steady_writers_use_the_kept_history),
+        MEMBER(an_oversized_copy_spares_the_history),
+        OLD_MEMBER(writers_stop_at_the_quota_together),
+        MEMBER(history_goes_oldest_first_and_nothing_is_erased),
+        MEMBER(a_small_file_is_rewritten_in_a_nearly_full_quota),
+        OLD_MEMBER(a_small_file_is_rewritten_in_a_nearly_full_quota),
         MEMBER(a_lease_gets_room),
+        OLD_MEMBER(a_lease_gets_room),
         MEMBER(a_wrong_clock_deletes_little_history),
         MEMBER(a_compaction_says_what_it_freed),
         MEMBER(a_waiting_compaction_can_be_cancelled),

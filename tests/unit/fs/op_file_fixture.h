@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "fs/open/conflict.h"
+#include "mvcc/store/store_internal.h"
+#include "proto/level.h"
 #include "tests/sim/door/sim_mount.h"
 
 static inline int setup(void **state)
@@ -46,13 +48,20 @@ static inline void assert_reads(struct sim_mount *mount, const struct sim_file *
     assert_bytes_equal(buf_bytes(&mount->data), bytes_of_text(expected));
 }
 
+/* Before anything is saved, returns to the level at which the quota includes the history. */
+static inline void hold_old_quota(struct kv_direct *direct)
+{
+    direct->status.level = direct->store->level = LEVEL_HISTORY_SPACE - 1;
+}
+
 /* Leaves so many bytes of the quota free. */
 static inline void fill_quota(struct kv_direct *direct, size_t left)
 {
     struct store_history history;
     kv_direct_other_put(direct, KV_CONFIG_PREFIX "quota", "1048576");
     store_history_get(direct->store, &history);
-    size_t size = history.limit - history.used - strlen("/fill") - left;
+    uint64_t counted = direct->status.level < LEVEL_HISTORY_SPACE ? history.used : history.files;
+    size_t size = history.limit - counted - strlen("/fill") - left;
     char *fill = mem_xzalloc(size + 1);
     memset(fill, 'x', size);
     kv_direct_other_put(direct, "/fill", fill);

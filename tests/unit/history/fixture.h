@@ -17,6 +17,8 @@ static inline enum err_code apply(struct tree *tree, struct entry_request reques
 {
     request.privileged = true;
     request.author = AUTHOR;
+    if (tree->store->level >= LEVEL_HISTORY_SPACE)
+        request.quota_base = store_quota_base(tree->store);
     return tree_apply(tree, &request, ret);
 }
 

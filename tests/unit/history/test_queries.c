@@ -12,6 +12,18 @@ static struct note note_of_newest(struct tree *tree, const char *key)
     return note;
 }
 
+/* Release 2.0 set field 24 when a mount removed a file for which there was no space. */
+static void a_note_with_a_former_field_is_read(void **state)
+{
+    struct tree *tree = *state;
+    struct kv_op op = {.kind = KV_OP_PUT, .put.key = B("/a")};
+    struct entry_request request = {.kind = ENTRY_TXN,
+                                    .author = B("\xc0\x01\x01\x0a\x04host"),
+                                    .txn = {.success = &op, .success_count = 1}};
+    assert_ok(tree_apply(tree, &request, NULL));
+    assert_bytes_equal(note_of_newest(tree, "").host, B("host"));
+}
+
 static void a_note_has_author_and_renames(void **state)
 {
     struct tree *tree = *state;
@@ -54,7 +66,7 @@ static void requests_cannot_change_notes_or_pins(void **state)
 static void a_note_never_makes_a_delete_fail(void **state)
 {
     struct tree *tree = *state;
-    for (int i = 0; i < 20; i++)
+    for (int i = 0; i < 40; i++) /* beyond the ceiling and its reserve */
         assert_ok(put_file(tree, "/a", filled(i, 100000)));
     assert_ok(put_file(tree, KV_CONFIG_PREFIX "quota", B("1048576")));
     assert_err(put_file(tree, "/b", B("1")), NO_SPACE);
@@ -239,6 +251,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_note_has_author_and_renames),
+        TEST(a_note_with_a_former_field_is_read),
         TEST(a_note_is_written_only_with_a_save),
         TEST(requests_cannot_change_notes_or_pins),
         TEST(a_note_never_makes_a_delete_fail),

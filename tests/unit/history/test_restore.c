@@ -318,6 +318,7 @@ static void a_rollback_overdraws_the_quota(void **state)
 {
     struct tree *tree = *state;
     char key[1000];
+    tree->store->level = LEVEL_HISTORY_SPACE - 1; /* test_quota.c has the later ones */
     for (int i = 0; i < 1000; i++) {
         (void)snprintf(key, sizeof key, "/d/%0200d/%0200d/%0200d", 0, 0, i);
         assert_ok(put_file(tree, key, B("good")));

@@ -289,15 +289,14 @@ static void neither_the_quota_nor_an_alarm_refuses_an_erasure(void **state)
 {
     struct rig *rig = *state;
     struct kv_put large = {.key = B("/d/a"), .value = new_content(rig, 600 * KIB)};
-    assert_ok(run_put(rig, large));
-    assert_ok(run_put(rig, large));
-    assert_ok(run_put(rig, large));
+    for (int i = 0; i < 4; i++) /* beyond the ceiling */
+        assert_ok(run_put(rig, large));
     assert_ok(
         run_put(rig, (struct kv_put){.key = B(KV_CONFIG_PREFIX "quota"), .value = B("1048576")}));
     assert_err(run_put(rig, (struct kv_put){.key = B("/d/b"), .value = B("1")}), NO_SPACE);
     assert_ok(rig_apply(rig, (struct entry_request){.kind = ENTRY_ALARM, .alarm_raised = true}));
     assert_ok(rig_apply(rig, erasure_of(list_all(rig, ""), newest(rig))));
-    assert_int_equal(count_erased(rig), 2);
+    assert_int_equal(count_erased(rig), 3);
     assert_ok(rig_apply(rig, (struct entry_request){.kind = ENTRY_ALARM}));
     put(rig, "/d/b", 1);
 }
@@ -585,6 +584,7 @@ static void a_backup_needs_the_level_while_it_has_an_erased_version(void **state
     struct rig *rig = *state;
     put(rig, "/d/a", 10);
     kv_rev floor = put(rig, "/d/a", 10);
+    assert_true(rig->member.store->level >= LEVEL_HISTORY_SPACE); /* which no backup needs */
     assert_int_equal(backup_level(rig), LEVEL_RESTARTS);
     erase(rig, "");
     assert_int_equal(backup_level(rig), LEVEL_ERASURES);

@@ -141,11 +141,12 @@ static struct store_result put_large(struct store *store, struct bytes key, size
     return result;
 }
 
-static void a_refusal_says_whether_a_compaction_helps(void **state)
+/* So many versions of a large file leave no space for another one below the ceiling. */
+static void check_refusals(struct member *member, int versions)
 {
-    struct member *member = *state;
     fixture_put(member->store, B(KV_CONFIG_PREFIX "quota"), B("1048576"));
-    assert_ok(put_large(member->store, B("/a"), 600000).code);
+    while (versions--)
+        assert_ok(put_large(member->store, B("/a"), 600000).code);
     struct store_result result = put_large(member->store, B("/b"), 600000);
     assert_int_equal(result.code, ERR_NO_SPACE);
     assert_false(result.fits_compacted);
@@ -163,6 +164,18 @@ static void a_refusal_says_whether_a_compaction_helps(void **state)
     assert_ok(fixture_apply(member->store, &request, &result, NULL));
     assert_ok(put_large(member->store, B("/b"), 600000).code);
     assert_int_equal(history_of(member->store).refused_bytes, 0);
+}
+
+static void a_refusal_says_whether_a_compaction_helps(void **state)
+{
+    check_refusals(*state, 3);
+}
+
+static void so_it_does_where_the_ceiling_is_the_quota(void **state)
+{
+    struct member *member = *state;
+    member->store->level = LEVEL_HISTORY_SPACE - 1;
+    check_refusals(member, 1);
 }
 
 static void the_reason_of_a_compaction_is_kept(void **state)
@@ -294,6 +307,7 @@ int main(void)
         TEST(revisions_are_found_by_time),
         TEST(a_wrong_time_hides_no_younger_one),
         TEST(a_refusal_says_whether_a_compaction_helps),
+        TEST(so_it_does_where_the_ceiling_is_the_quota),
         TEST(the_reason_of_a_compaction_is_kept),
         TEST(clients_compact_nothing_of_others),
         cmocka_unit_test(deleted_versions_take_no_space),

@@ -173,16 +173,19 @@ static void a_short_time_is_raised(void **state)
     finish(tree);
 }
 
-static void the_quota_bounds_leases(void **state)
+static void check_bound_of_leases(unsigned level)
 {
-    struct tree *tree = tree_new();
+    struct tree *tree = tree_new_at(level);
     static char large[1048576];
-    (void)state;
     tree_put(tree, KV_CONFIG_PREFIX "quota", "1048576");
     assert_ok(grant(tree, 1, 60));
     put(tree, "/a", "1", 1);
     memset(large, 'x', sizeof(large) - 1 - 300);
     tree_put(tree, "/b", large);
+    if (level >= LEVEL_HISTORY_SPACE) { /* history fills the rest below the ceiling */
+        assert_ok(tree_put_bytes(tree, B("/b"), bytes_of(large, sizeof(large) / 2)));
+        assert_ok(tree_put_bytes(tree, B("/b"), bytes_of(large, sizeof(large) / 16 * 9)));
+    }
     int granted = 0;
     while (grant(tree, 2 + granted, 60) == ERR_OK)
         granted++;
@@ -194,6 +197,13 @@ static void the_quota_bounds_leases(void **state)
     assert_ok(revoke(tree, 2));
     assert_ok(grant(tree, 2, 60));
     finish(tree);
+}
+
+static void the_quota_bounds_leases(void **state)
+{
+    (void)state;
+    check_bound_of_leases(LEVEL_HISTORY_SPACE - 1);
+    check_bound_of_leases(LEVEL_HISTORY_SPACE);
 }
 
 static void an_expiry_is_void_after_a_renewal(void **state)

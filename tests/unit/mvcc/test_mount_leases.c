@@ -130,11 +130,12 @@ static void use_up_the_overdraft(struct store *store)
     assert_int_equal(history_of(store).overdraft, history_of(store).used - before);
 }
 
-/* Sets a quota of 1 MiB, after storing at least excess bytes more than that. */
+/* Sets a quota of 1 MiB, after storing at least excess bytes more than its ceiling. */
 static void fill_quota(struct store *store, size_t excess)
 {
     static const uint8_t zeros[256 * KIB];
-    for (char key[] = "/a"; history_of(store).used < MIB + excess; key[1]++)
+    uint64_t ceiling = quota_ceiling(MIB, store->level);
+    for (char key[] = "/a"; history_of(store).used < ceiling + excess; key[1]++)
         fixture_put(store, bytes_of_text(key), bytes_of(zeros, sizeof zeros));
     fixture_put(store, B(KV_CONFIG_PREFIX "quota"), B("1048576"));
 }
@@ -165,6 +166,12 @@ static void locks_leave_the_reserve_for_deleting(void **state)
     fixture_put(store, B(KV_META_PREFIX "/a"), B("a small record"));
 }
 
+static void so_they_do_where_the_ceiling_is_the_quota(void **state)
+{
+    ((struct member *)*state)->store->level = LEVEL_HISTORY_SPACE - 1;
+    locks_leave_the_reserve_for_deleting(state);
+}
+
 static void only_locks_pass_the_alarm(void **state)
 {
     struct store *store = ((struct member *)*state)->store;
@@ -190,6 +197,7 @@ int main(void)
         TEST(the_previous_level_keeps_its_rules),
         TEST(the_overdraft_is_bounded_until_a_compaction),
         TEST(locks_leave_the_reserve_for_deleting),
+        TEST(so_they_do_where_the_ceiling_is_the_quota),
         TEST(only_locks_pass_the_alarm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

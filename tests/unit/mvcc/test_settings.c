@@ -187,9 +187,10 @@ static void the_counters_row(void **state)
     backend_memory_free(memory);
 }
 
+/* At that level, the quota includes the history. history/test_quota.c has the rule of later ones. */
 static void a_full_store_can_be_emptied(void **state)
 {
-    struct tree *tree = tree_new();
+    struct tree *tree = tree_new_at(LEVEL_HISTORY_SPACE - 1);
     static uint8_t content[500 * KIB];
     struct bytes value = bytes_of(content, sizeof(content));
     uint64_t used, limit, keys;
@@ -224,23 +225,28 @@ static void a_full_store_can_be_emptied(void **state)
     tree_free(tree);
 }
 
-/* Below what is used and its reserve: only deletes, compactions and settings get in. */
-static void the_quota_can_be_raised(void **state)
+/* With more in use than the ceiling and its reserve, only deletes, compactions and settings get in. */
+static void raise_quota(unsigned level, int file_count)
 {
-    struct tree *tree = tree_new();
+    struct tree *tree = tree_new_at(level);
     static uint8_t content[900 * KIB];
     struct bytes value = bytes_of(content, sizeof(content));
-    (void)state;
     tree->unchecked = true;
-    assert_ok(tree_put_bytes(tree, B("/a"), value));
-    assert_ok(tree_put_bytes(tree, B("/b"), value));
-    assert_ok(tree_put_bytes(tree, B("/c"), value));
+    for (char key[] = "/1"; key[1] < '1' + file_count; key[1]++)
+        assert_ok(tree_put_bytes(tree, bytes_of_text(key), value));
     assert_ok(tree_put_bytes(tree, B(".concordfs/config/quota"), B("1048576")));
     assert_err(tree_put_bytes(tree, B("/d"), B("")), NO_SPACE);
-    assert_err(tree_put_bytes(tree, B(".concordfs/meta//a"), B("")), NO_SPACE);
+    assert_err(tree_put_bytes(tree, B(".concordfs/meta//1"), B("")), NO_SPACE);
     assert_ok(tree_put_bytes(tree, B(".concordfs/config/quota"), B("10485760")));
     assert_ok(tree_put_bytes(tree, B("/d"), value));
     tree_free(tree);
+}
+
+static void the_quota_can_be_raised(void **state)
+{
+    (void)state;
+    raise_quota(LEVEL_HISTORY_SPACE - 1, 3);
+    raise_quota(LEVEL_HISTORY_SPACE, 4);
 }
 
 static enum err_code may_write(bool privileged, const char *key, const char *text)

@@ -62,18 +62,23 @@ static inline void tree_set_level(struct tree *tree, unsigned level)
     tree->index = apply_level(tree->store, level);
 }
 
-static inline struct tree *tree_begin(struct tree *tree)
+static inline struct tree *tree_begin(struct tree *tree, unsigned level)
 {
     tree->clock = 1000 * SECOND;
-    tree_set_level(tree_reopen(tree), LEVEL_KNOWN);
+    tree_set_level(tree_reopen(tree), level);
     return tree;
+}
+
+static inline struct tree *tree_new_at(unsigned level)
+{
+    struct tree *tree = calloc(1, sizeof(*tree));
+    tree->memory = backend_memory_new(0);
+    return tree_begin(tree, level);
 }
 
 static inline struct tree *tree_new(void)
 {
-    struct tree *tree = calloc(1, sizeof(*tree));
-    tree->memory = backend_memory_new(0);
-    return tree_begin(tree);
+    return tree_new_at(LEVEL_KNOWN);
 }
 
 /* On LevelDB. */
@@ -81,7 +86,7 @@ static inline struct tree *tree_new_leveldb(void)
 {
     struct tree *tree = calloc(1, sizeof(*tree));
     tree->folder = test_folder_new();
-    return tree_begin(tree);
+    return tree_begin(tree, LEVEL_KNOWN);
 }
 
 static inline void tree_free(struct tree *tree)

@@ -67,6 +67,7 @@ static void packed_again(const struct entry_request *request)
     assert_int_equal(message->number, request->number);
     assert_int_equal(message->lowest_open, request->lowest_open);
     assert_int_equal(message->privileged, request->privileged);
+    assert_int_equal(message->quota_base, request->quota_base);
     struct buf again = {0};
     kv__entry_request__pack(message, buf_extend(&again, kv__entry_request__get_packed_size(message)));
     assert_bytes_equal(rest, buf_bytes(&again));
@@ -98,12 +99,31 @@ static void puts_are_written_as_generated(void **state)
                                         .number = ~number,
                                         .lowest_open = number / 2,
                                         .privileged = i & 8,
+                                        .quota_base = number,
                                         .time = (kv_time)(number / 3),
                                         .has_client = i % 3 > 0,
                                         .client = {i % 3 > 1 ? B("user") : BYTES_EMPTY, i % 3 > 1 ? number : 0},
                                         .txn = {.success = &op, .success_count = 1}};
         packed_again(&request);
     }
+}
+
+/* A single put has an encoder of its own. */
+static void the_base_of_the_quota_survives_both_encoders(void **state)
+{
+    (void)state;
+    struct kv_op ops[] = {{.kind = KV_OP_PUT, .put.key = B("a")}, {.kind = KV_OP_PUT, .put.key = B("b")}};
+    struct arena arena = {0};
+    for (size_t count = 1; count <= ARRAY_COUNT(ops); count++) {
+        struct entry_request back, request = {.kind = ENTRY_TXN,
+                                              .quota_base = UINT64_MAX - 4, /* it may be negative */
+                                              .txn = {.success = ops, .success_count = count}};
+        struct blob *payload = entry_request_encode(&request);
+        assert_ok(entry_request_decode(blob_bytes(payload), &arena, &back, NULL));
+        assert_int_equal(back.quota_base, request.quota_base);
+        blob_unref(payload);
+    }
+    arena_release(&arena);
 }
 
 static void stamp_has_its_slot(void **state)
@@ -543,6 +563,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(put_stands_alone),
         cmocka_unit_test(puts_are_written_as_generated),
+        cmocka_unit_test(the_base_of_the_quota_survives_both_encoders),
         cmocka_unit_test(stamp_has_its_slot),
         cmocka_unit_test(time_has_its_slot),
         cmocka_unit_test(change_of_users),

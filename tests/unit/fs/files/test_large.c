@@ -139,9 +139,9 @@ static void chunks_in_flight_count_once_in_the_quota(void **state)
     assert_int_equal(change_near_quota(excess), -ENOSPC);
 }
 
-static void appends_that_cannot_be_saved_are_refused(void **state)
+/* Returns how many bytes a file of 1 MiB accepts in a quota of 4 MiB, while its saves fail. */
+static size_t append_until_refused(struct sim_mount *mount)
 {
-    struct sim_mount *mount = *state;
     const size_t size = 100000;
     kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "4194304");
     struct sim_file file = begin(mount, O_WRONLY | O_APPEND, 1);
@@ -151,9 +151,21 @@ static void appends_that_cannot_be_saved_are_refused(void **state)
     for (; accepted < 5UL * MIB && sim_write(mount, &file, 0, letters(&chance, size)) == 0;
          accepted += size)
         sim_mount_settle(mount);
-    assert_in_range(accepted, MIB / 2, 2UL * MIB);
     mount->direct.refuse_writes = ERR_OK;
     assert_int_equal(sim_close(mount, &file), 0);
+    return accepted;
+}
+
+static void appends_that_cannot_be_saved_are_refused(void **state)
+{
+    assert_in_range(append_until_refused(*state), 3UL * MIB - 100000, 3UL * MIB);
+}
+
+static void at_the_old_level_they_are_refused_earlier(void **state)
+{
+    struct sim_mount *mount = *state;
+    hold_old_quota(&mount->direct);
+    assert_in_range(append_until_refused(mount), MIB / 2, 2UL * MIB);
 }
 
 /* Holds the save of a first append, which is one value, and appends until a write waits for it. */
@@ -590,6 +602,7 @@ int main(void)
         WITH_FILES(pieces_that_have_expired_are_not_published),
         cmocka_unit_test(chunks_in_flight_count_once_in_the_quota),
         WITH_FILES(appends_that_cannot_be_saved_are_refused),
+        WITH_FILES(at_the_old_level_they_are_refused_earlier),
         cmocka_unit_test(appends_accepted_during_a_save_are_saved),
         WITH_FILES(a_page_costs_a_page),
         WITH_FILES(a_reader_keeps_its_version_while_history_has_it),
