@@ -21,6 +21,7 @@
 #include "proto/level.h"
 #include "tests/helpers/frame.h"
 #include "tests/sim/fault/faults_internal.h"
+#include "tests/sim/world/clients.h"
 
 #define PATIENCE_NS (60 * NS_PER_S)
 #define CALM_NS (8 * NS_PER_S) /* all that run have met again, and written down what they saw */
@@ -33,7 +34,7 @@ struct disaster {
     uint64_t outcasts, mute; /* hosts that must retire; that must not speak before. A bit each */
     uint64_t retired, with_newer_saves; /* hosts that have retired; that have said so then */
     struct kv_request request;
-    struct kv_op op;
+    struct kv_op ops[2];
     struct node_ask ask;
     bool is_answered;
     enum err_code code;
@@ -144,11 +145,13 @@ static void await(struct disaster *disaster, const struct sim_host *host)
                     host->number, err_name(disaster->code));
 }
 
+/* A full quota admits it: it does not make the files larger, and its deletion opens the reserve. */
 static void submit_put(struct disaster *disaster, struct sim_host *host)
 {
-    disaster->op = (struct kv_op){.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/disaster")};
+    disaster->ops[0] = (struct kv_op){.kind = KV_OP_PUT, .put.key = CLIENTS_STEADY_KEY};
+    disaster->ops[1] = (struct kv_op){.kind = KV_OP_DELETE, .del.key = BYTES_LITERAL("/missing")};
     disaster->request = (struct kv_request){.kind = KV_TXN,
-                                            .txn = {.success = &disaster->op, .success_count = 1},
+                                            .txn = {.success = disaster->ops, .success_count = 2},
                                             .timeout_ms = PATIENCE_NS / NS_PER_MS / 2,
                                             .done = on_put};
     kv_submit(node_kv(host->node), &disaster->request);

@@ -106,6 +106,20 @@ static void upgrade_everyone(struct world *world)
     faults_count(world, WORLD_cold_upgrades);
 }
 
+static bool awaits_upgrade(struct world *world, const struct sim_host *host)
+{
+    return sim_host_runs(host) && world_may_upgrade(world, host);
+}
+
+static void upgrade_one(struct world *world)
+{
+    struct sim_host *host = faults_draw_host(world, awaits_upgrade);
+    if (!host)
+        return;
+    faults_go_down(world, host, false);
+    host->level = LEVEL_KNOWN;
+}
+
 static void die_in_io(struct world *world)
 {
     struct sim_host *host = faults_draw_host(world, faults_runs);
@@ -490,6 +504,8 @@ void faults_step(struct world *world)
         return;
     if (world->old_until_ns && due(world->old_until_ns, world))
         upgrade_everyone(world);
+    if (PARAM(world->params, upgrade_after))
+        upgrade_one(world);
     next_fault(world);
 }
 

@@ -12,7 +12,6 @@
 
 #define NOWHERE_NS (20 * NS_PER_MS)     /* before a client looks again for a member that is up */
 #define LEASE_TTL_MAX 4
-#define STEADY_KEY BYTES_LITERAL("/steady")
 #define STEADY_SIZE 32
 
 static int64_t earliest(int64_t a, int64_t b) { return a < b ? a : b; }
@@ -158,7 +157,7 @@ static struct kv_op put_huge(struct world *world, struct client *client,
 static struct kv_op put_steady(struct operation *operation)
 {
     struct bytes value = value_of(operation, STEADY_SIZE);
-    return put_op(STEADY_KEY, bytes_of(value.data, STEADY_SIZE), 0);
+    return put_op(CLIENTS_STEADY_KEY, bytes_of(value.data, STEADY_SIZE), 0);
 }
 
 static void ask_put(struct world *world, struct client *client, struct operation *operation)
@@ -363,7 +362,7 @@ static enum operation_outcome outcome_of(enum err_code code)
 static void remember(struct client *client, const struct operation *operation)
 {
     const struct kv_request *request = &operation->request;
-    if (operation->kind == OP_PUT && !bytes_equal(operation->ops[0].put.key, STEADY_KEY)) {
+    if (operation->kind == OP_PUT && !bytes_equal(operation->ops[0].put.key, CLIENTS_STEADY_KEY)) {
         client->seen_key = operation->ops[0].put.key;
         client->seen_revision = request->revision;
     } else if (operation->kind == OP_GET) {
@@ -532,6 +531,11 @@ bool clients_are_copying(const struct clients *clients)
         if (clients->clients[i].open && clients->clients[i].open->is_bulk)
             return true;
     return clients->copy_count > 0;
+}
+
+size_t clients_count_asked(const struct clients *clients)
+{
+    return clients->operation_count;
 }
 
 void clients_hold(struct world *world, bool is_held) { world->clients->is_held = is_held; }

@@ -9,6 +9,9 @@
 
 #include "tests/sim/world/sim_world.h"
 
+/* Exists once the quota is small, and always has a value of the same size. */
+#define CLIENTS_STEADY_KEY BYTES_LITERAL("/steady")
+
 /* One request and its outcome. */
 enum operation_outcome {
     OPERATION_OPEN,             /* no answer yet, or the member died with it: it may have happened */
@@ -30,6 +33,8 @@ void clients_delay(struct world *world, int64_t span_ns);
 void clients_hold(struct world *world, bool is_held);
 /* Lets the bulk clients send so many large puts to host. If it dies, the rest is not sent. */
 void clients_copy(struct world *world, uint64_t host, size_t count);
+/* Returns the number of operations that were asked for so far. */
+size_t clients_count_asked(const struct clients *clients);
 bool clients_are_copying(const struct clients *clients);
 /* All operations have been asked for, none is open, and clients_have_written where all was healed. */
 bool clients_are_done(const struct clients *clients);

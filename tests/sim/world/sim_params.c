@@ -101,10 +101,11 @@ static void focus_on_quota(struct sim_params *params, struct rand *rand)
     value[SIM_erasures] /= 4;
     value[SIM_leases] /= 2;
     value[SIM_past] = 50 + value[SIM_past] / 2;
-    value[SIM_kill] += 100;
-    value[SIM_stop] += 50;
+    value[SIM_kill] += 30;
+    value[SIM_fault_gap_ms] = 300 + value[SIM_fault_gap_ms] / 2;
     value[SIM_old_logs] = 0;
-    value[SIM_old] = rand_below(rand, 4) ? 500 : 0;
+    value[SIM_old] = rand_below(rand, 4) ? 600 : 0;
+    value[SIM_upgrade_after] = 100 + (int64_t)rand_below(rand, 300);
 }
 
 #define DRAW_FROM(rand, choices) ((choices)[rand_below((rand), ARRAY_COUNT(choices))])

@@ -110,7 +110,8 @@
     X(erasures, 0, 150, "of 1000 operations: erasures, and secrets for them")                      \
     X(held_walks, 0, 1000, "of 1000 starts, those with a mount that delays compactions")           \
     X(older, 0, 1500, "of 1000 old programs, those that know only LEVEL_SERVED")                   \
-    X(huge_keys, 0, 40, "with large_bytes; 0: one, and the files never fill the quota")
+    X(huge_keys, 0, 40, "with large_bytes; 0: one, and the files never fill the quota")            \
+    X(upgrade_after, 0, 0, "operations, old hosts are restarted one by one; 0: only by chance")
 
 /* With a small quota some keys have values of up to this size: several written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000

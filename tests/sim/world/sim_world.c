@@ -166,14 +166,19 @@ static void start_failed(struct world *world, struct sim_host *host)
         faults_host_ended(world, host);
 }
 
+bool world_may_upgrade(const struct world *world, const struct sim_host *host)
+{
+    return host->level >= LEVEL_SERVED && host->level < LEVEL_KNOWN &&
+           (int64_t)clients_count_asked(world->clients) >= PARAM(world->params, upgrade_after);
+}
+
 bool world_start_host(struct world *world, struct sim_host *host)
 {
     struct membership_member known[WORLD_HOSTS_MAX];
     size_t count = known_hosts(world, known);
     if (host->join)
         joiners_prepare(world, host);
-    if (host->counters.starts && host->level >= LEVEL_SERVED && host->level < LEVEL_KNOWN &&
-        rand_below(&world->rand, 2))
+    if (host->counters.starts && world_may_upgrade(world, host) && rand_below(&world->rand, 2))
         host->level = LEVEL_KNOWN;
     host->read_leases = (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, read_leases);
     bool started =

@@ -188,6 +188,8 @@ void world_close_host(struct world *world, struct sim_host *host, bool power);
 void world_refresh_cuts(struct world *world);
 /* A client may ask it: it runs, and its store is what it says it is. */
 bool world_serves(const struct world *world, const struct sim_host *host);
+/* Returns true if host has an old program that may be replaced now, while the others run. */
+bool world_may_upgrade(const struct world *world, const struct sim_host *host);
 static inline uint64_t bit(uint64_t number) { return (uint64_t)1 << number; }
 
 /* faults.c */
