@@ -145,6 +145,8 @@ static void damage_rows(struct world *world, struct sim_host *host, bool is_valu
         !damage_may_add(world,
                         bit(host->number) | (is_value ? world->rotten_tables : world->rotten)))
         return;
+    /* What a host has noted may be the damage of a store that it has replaced just before it ended. */
+    rot_of(world, host)->has_noted &= is_damaged(host, false) || is_damaged(host, true);
     for (uint64_t left = is_value ? 1 + faults_below(world, VALUES_MAX) : 1;
          left && draw_row(world, host, is_value, last_column, &row); left--) {
         CHECK(row.data);
