@@ -33,7 +33,8 @@ BUSY_TESTS = \
 	tests/script/client-port \
 	tests/script/scrub \
 	tests/script/erase \
-	tests/script/erase-quota \
+	tests/script/quota-full \
+	tests/script/quota-history \
 	tests/mount/30-torn.sh \
 	tests/differ/check.sh \
 	tests/folders/check.sh \
