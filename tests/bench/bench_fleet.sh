@@ -111,7 +111,7 @@ for name in "${members[@]}"; do
 done
 for name in "${members[@]}"; do start_ours "$name" "$(list_of ours '')"; done
 wait
-until_true "the newest level" status_has a '^level: [5-9]' || exit 1
+until_true "the newest level" status_has a '^level: \([5-9]\|[1-9][0-9]\)' || exit 1
 age_store "$program" "$(data a)" || exit 1
 leader=$(leader a)
 mkdir -p "$work/app" "$work/mnt/tmpfs"

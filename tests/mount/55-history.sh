@@ -35,9 +35,12 @@ head -c 1000000 "$work/build/dump" >"$mnt/many/second"
 rm -r "$mnt/many"
 ends 0 "$program" restore "$good" "$mnt/app"
 is "the history after refusals and a deletion" "$(line history)" complete
-# A publish that fits gets the space.
-ends 0 "$program" publish "$work/build" "$mnt/app"
-rm -r "$mnt/app"
+# A publish that fits gets the space. The third one exceeds twice the quota.
+for _ in 1 2 3; do
+    ends 0 "$program" publish "$work/build" "$mnt/app"
+    rm -r "$mnt/app"
+done
+holds "the history after the publishes" "$(line history)" shortened
 
 concordfs put .concordfs/config/quota 1048576 >"$work/out"
 echo kept >"$mnt/kept"
@@ -79,12 +82,12 @@ else
     is "a file after a refused echo" "$(cat "$mnt/kept")" changed
 fi
 
-# The command waits for the quota, and its output is what scripts know.
+# The command waits until the space is free, and its output is what scripts know.
 rm "$mnt"/more*
-used=$(line quota)
+before=$(line history_bytes)
 newest=$(revision)
 is "the output of compact" "$(concordfs compact "$newest")" "compacted revision $newest"
-[ "${used%% *}" -gt "$(line quota | sed 's/ .*//')" ] || wrong "compact returned before the quota had room"
+[ "$before" -gt "$(line history_bytes)" ] || wrong "compact returned before the space was free"
 echo more >"$mnt/kept"
 newest=$(revision)
 concordfs compact -v "$newest" | grep -q '^freed [0-9][0-9]* bytes$' || wrong "compact -v does not say what it freed"

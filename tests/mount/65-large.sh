@@ -67,9 +67,7 @@ is "the restored link" "$(cat "$mnt/moved/file")" short
 # Shortening a large file must work even if the quota has no space for a copy of the rest.
 head -c 3000000 /dev/urandom >"$work/long"
 cp "$work/long" "$mnt/long"
-# statfs omits history, which takes quota until it is compacted, and a mount keeps its figures for 50 ms.
-ends 0 "$program" compact --data "$data" --physical "$(revision)"
-sleep 0.2
+sleep 0.2       # a mount keeps its figures for 50 ms
 used=$(($(stat -f -c '(%b - %a) * %S' "$mnt")))
 ends 0 "$program" put --data "$data" .concordfs/config/quota $((used + 100000))
 sleep 0.2

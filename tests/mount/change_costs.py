@@ -59,7 +59,9 @@ FILES = {
 def counters(mount: str) -> list[int]:
     with open(f"{mount}/.fs/status", encoding="utf-8") as status:
         fields = dict(line.partition(": ")[::2] for line in status)
-    return [int(fields[name].split()[0]) for name in ("log_bytes", "quota", "entries")]
+    log, files, history, entries = (int(fields[name].split()[0])
+                                    for name in ("log_bytes", "quota", "history_bytes", "entries"))
+    return [log, files + history, entries]
 
 
 def measure(mount: str, title: str, count: int, change: Callable[[int], object]) -> list[float]:

@@ -11,7 +11,7 @@ s/<time> [+-][0-9]{4}/<time> <zone>/g
 s/\b[0-9][0-9.]* ?(ms|s|m|min) (ago|more)\b/<duration> \2/g
 s/\b(heard=|took |in )[0-9][0-9.]* ?(ms|s)\b/\1<duration>/g
 s/\b[0-9][0-9.]* [KMGT]iB\b/<size>/g
-s/^bytes: [0-9]+$/bytes: <size>/
+s/^(history_)?bytes: [0-9]+$/\1bytes: <size>/
 s/^(quota|disk): [0-9]+ of [0-9]+ bytes/\1: <size> of <size> bytes/
 
 # Hashes, generated ids and pids.

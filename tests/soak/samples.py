@@ -79,4 +79,5 @@ class Sampler:
         invitations = self.fleet.admin.concordfs("host", "invitations").splitlines()
         return Counter(hosts=len(self.fleet.list_hosts()), invitations=len(invitations),
                        metrics=len(metrics), keys=int(metrics["etcd_debugging_mvcc_keys_total"]),
-                       quota=int(metrics["etcd_mvcc_db_total_size_in_bytes"]))
+                       quota=int(metrics["etcd_mvcc_db_total_size_in_bytes"])
+                       + int(metrics["concordfs_history_size_bytes"]))
