@@ -747,6 +747,16 @@ class Test:
         self.kill("a")
         self.browser.wait_for("#banner", "The member does not respond")
 
+    def shows_files_against_the_quota(self, mount: Path) -> None:
+        """The quota is 1 MiB. Files and history together take 1.5 MiB, which is no problem."""
+        for _ in range(3):
+            (mount / "rewritten").write_bytes(os.urandom(512 << 10))
+        self.browser.wait_for(".legend", "Files 512 KiB", "history 1 MiB")
+        self.browser.wait_for(".split", "Quota", "512 KiB of 1 MiB")
+        width = self.browser.evaluate("document.querySelector('.meter rect.series0').getAttribute('width')")
+        assert round(float(width)) == 50, width
+        assert not any("quota" in problem for problem in self.browser.texts(".problems li"))
+
     def shows_the_problems_of_status(self) -> None:
         """Uses a member of its own, because those of the cluster have no keeper."""
         mount, data, volume = self.work / "alone", self.work / "alone.data", self.work / "alone <img src=x>"
@@ -769,13 +779,15 @@ class Test:
             (data / "conflicts/kept").touch()
             page.wait_for(".problems li", "1 file could not be saved", "concordfs conflicts --data")
             subprocess.run([self.program, "config", "set", "quota", "1M", "--data", data], check=True)
+            self.shows_files_against_the_quota(mount)
             for size in (60000, 4000):
                 for number in range(50):
                     put = [str(self.program), "put", f"--data={data}", f"/{size}-{number}"]
                     if subprocess.run(put, input=bytes(size), capture_output=True).returncode:
                         break
             command = f"concordfs config set quota SIZE --data '{volume}'"
-            page.wait_for(".problems li.urgent:first-child", "The quota is full", command)
+            page.wait_for(".problems li.urgent:first-child", "The quota is full", "concordfs erase", command)
+            page.wait_for(".split", "Quota", " KiB of 1 MiB")
             assert not page.texts("main img")
         finally:
             self.server.terminate()  # its namespace has a copy of the mount
