@@ -20,7 +20,6 @@
 #define RAFT_READS_MAX 4096
 #define RAFT_ARENA_CHUNK ((size_t)16384)
 
-static inline uint64_t min_u64(uint64_t a, uint64_t b) { return a < b ? a : b; }
 static inline uint64_t max_u64(uint64_t a, uint64_t b) { return a > b ? a : b; }
 
 /* --- outbox.c: what the next ready hands out -------------------------------------------------- */

@@ -15,15 +15,6 @@
  * more than windows. */
 #define CROWD_EDITED_MAX 64
 
-static uint64_t smaller(uint64_t left, uint64_t right)
-{
-    return left < right ? left : right;
-}
-static uint64_t window_end(uint64_t offset)
-{
-    return (offset / PIECE_SIZE + 1) * PIECE_SIZE;
-}
-
 /* ---- extents ---- */
 
 size_t rope_index(const struct rope *rope, uint64_t offset)
@@ -44,7 +35,7 @@ struct extent rope_part(const struct rope *rope, uint64_t offset, uint64_t size)
     CHECK(offset < rope->size && rope->extents);
     const struct extent *whole = &rope->extents[rope_index(rope, offset)];
     uint64_t skipped = offset - whole->start;
-    return (struct extent){offset, smaller(size, whole->size - skipped), whole->piece,
+    return (struct extent){offset, min_u64(size, whole->size - skipped), whole->piece,
                            whole->offset + skipped};
 }
 
@@ -144,7 +135,7 @@ enum err_code rope_merge(struct rope *rope, struct share *share, uint64_t offset
  * in the same window, or the one that has offset. Its size is 0 if there is none. */
 static struct extent find_open(const struct rope *rope, uint64_t offset, uint64_t size)
 {
-    size = smaller(size, window_end(offset) - offset);
+    size = min_u64(size, window_end(offset) - offset);
     for (uint64_t at = offset % PIECE_SIZE ? offset - 1 : offset; at <= offset && at < rope->size;
          at++) {
         struct extent part = rope_part(rope, at, 1);
@@ -162,7 +153,7 @@ enum err_code rope_write(struct rope *rope, struct share *share, uint64_t offset
     struct rope rest = {0};
     enum err_code code = ERR_OK;
     for (uint64_t done = head.size, size = 0; done < data.size && code == ERR_OK; done += size) {
-        size = smaller(data.size - done, window_end(offset + done) - (offset + done));
+        size = min_u64(data.size - done, window_end(offset + done) - (offset + done));
         code = rope_merge(&rest, share, offset + done, bytes_of(data.data + done, size));
     }
     if (code == ERR_OK && head.size)
@@ -198,7 +189,7 @@ void rope_copy(struct rope *rope, uint64_t offset, const struct rope *from, uint
 void rope_follow(struct rope *rope, const struct rope *old, const struct rope *now)
 {
     CHECK(old->size == now->size);
-    for (uint64_t offset = 0, end = smaller(rope->size, old->size); offset < end;) {
+    for (uint64_t offset = 0, end = min_u64(rope->size, old->size); offset < end;) {
         struct extent before = rope_part(old, offset, end - offset);
         struct extent part = rope_part(rope, offset, before.size);
         if (part.piece && part.piece == before.piece && part.offset == before.offset)
@@ -349,7 +340,7 @@ static uint64_t crowd_allowed(const struct rope *rope, uint64_t window, bool is_
     uint64_t windows = rope->size / PIECE_SIZE + 1;
     if (is_edited && (rope->count <= windows + EXTENTS_WANTED || window + PIECE_SIZE >= rope->size))
         return CROWD_EDITED_MAX;
-    return smaller(CROWD_MAX, EXTENTS_WANTED / windows);
+    return min_u64(CROWD_MAX, EXTENTS_WANTED / windows);
 }
 
 bool rope_find_crowd(const struct rope *rope, uint64_t first, uint64_t last, bool is_edited,

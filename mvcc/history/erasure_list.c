@@ -291,8 +291,7 @@ enum err_code erasure_list_add_copies(struct erasure_list *list)
     while (!code && !(code = next_pin(&cursor, &marker, &arena)) && marker)
         if (marker->count && !lives_have_current(marker))
             code = add_copies_of_pin(list, &cursor,
-                                     name_joined(&arena, marker->key, BYTES_LITERAL("/")),
-                                     &arena);
+                                     name_joined(&arena, marker->key, BYTES_LITERAL("/")), &arena);
     arena_release(&arena);
     key_cursor_release(&cursor);
     return code;

@@ -5,18 +5,19 @@
 
 #include "mvcc/history/erasure_list.h"
 #include "mvcc/history/erasure_output.h"
-#include "mvcc/history/lost_links.h"
 #include "mvcc/history/named_copies.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/history/plan.h"
 #include "mvcc/history/successor.h"
+#include "mvcc/index/changes.h"
 #include "mvcc/index/link_rows.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/system.h"
+#include "proto/base/hash.h"
 
 struct search {
     struct erasure_list list;
-    struct lost_links lost_links;
+    struct hash_table marks;      /* of struct mark */
     struct history_source source; /* its arena is cleared for each life */
     struct arena *arena;          /* lasts for the search */
     struct plan_paths paths;      /* none: all keys */
@@ -42,6 +43,138 @@ static struct bytes with_suffix(struct arena *arena, struct bytes key, char suff
 static struct key_interval interval_below(struct arena *arena, struct bytes key)
 {
     return (struct key_interval){with_suffix(arena, key, '/'), with_suffix(arena, key, '0')};
+}
+
+/* ---- the hard links that a file has lost ----
+ *
+ * Each loss has changed the records of all its names. A revision is read once, however many files
+ * have lost a link in it. */
+
+/* One file in one revision. That of the file 0 stands for the revision itself. */
+struct mark {
+    struct hash_link link;
+    kv_rev revision;
+    uint64_t file_id;
+    bool is_done;
+    struct ended *ended;
+};
+
+/* A name that the revision has removed. */
+struct ended {
+    struct ended *next;
+    struct key_life *life;
+};
+
+static struct mark *mark_of(struct search *search, kv_rev revision, uint64_t file_id)
+{
+    uint64_t hash = hash_u64(hash_u64(file_id) + (uint64_t)revision);
+    struct mark *mark;
+    HASH_TABLE_FOR_HASH(link, &search->marks, hash) {
+        mark = container_of(link, struct mark, link);
+        if (mark->revision == revision && mark->file_id == file_id)
+            return mark;
+    }
+    mark = ARENA_NEW(&search->list.lives.arena, struct mark);
+    *mark = (struct mark){.revision = revision, .file_id = file_id};
+    hash_table_insert(&search->marks, &mark->link, hash);
+    return mark;
+}
+
+static enum err_code note_row(struct search *search, const struct change_row *row)
+{
+    kv_rev before = row->revision.main - 1;
+    struct loaded_key *key;
+    struct tree_side side;
+    enum err_code code = lives_load(&search->list.lives, row->key, &key);
+    struct key_life *life = code ? NULL : lives_find_at(key, before);
+    if (!life || life_is_current(life) || life->last != before ||
+        (code = tree_side_at(&search->source, row->key, before, false, &side)) ||
+        !tree_side_has_links(&side))
+        return code;
+    struct mark *mark = mark_of(search, row->revision.main, side.state.meta.file_id);
+    struct ended *ended = ARENA_NEW(&search->list.lives.arena, struct ended);
+    *ended = (struct ended){mark->ended, life};
+    mark->ended = ended;
+    return ERR_OK;
+}
+
+static enum err_code read_revision(struct search *search, kv_rev revision)
+{
+    struct mark *mark = mark_of(search, revision, 0);
+    struct change_cursor changes;
+    struct change_row row;
+    enum err_code code = ERR_OK;
+    if (mark->is_done)
+        return ERR_OK;
+    mark->is_done = true;
+    change_cursor_init(&changes, search->source.view, (struct revision){revision, 0});
+    while (!code &&
+           !(code = change_cursor_next(&changes, search->source.arena, &row, search->source.err)) &&
+           row.revision.main == revision)
+        code = system_is_inside(row.key) ? ERR_OK : note_row(search, &row);
+    change_cursor_release(&changes);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+/* Finds out whether revision has left the file of life with fewer names than count. If it has ended
+ * life, only the loss of all names counts. */
+static enum err_code test_loss(const struct history_source *source, const struct key_life *life,
+                               kv_rev revision, uint64_t count, bool *ret)
+{
+    struct tree_side after;
+    struct bytes next;
+    enum err_code code;
+    if (revision > life->last) {
+        code = life_find_next_name(source, life, &next);
+        *ret = !code && !next.size;
+    } else {
+        code = tree_side_at(source, life->key->key, revision, false, &after);
+        *ret = !code && after.state.meta.links < count;
+    }
+    return code;
+}
+
+/* *file_id is 0 until the file has been seen with links. */
+static enum err_code take_lost_at(struct search *search, const struct key_life *life,
+                                  kv_rev revision, uint64_t *file_id)
+{
+    struct tree_side before;
+    bool is_loss;
+    if (revision <= life->first || revision <= search->source.floor ||
+        (*file_id && mark_of(search, revision, *file_id)->is_done))
+        return ERR_OK;
+    enum err_code code =
+        tree_side_at(&search->source, life->key->key, revision - 1, false, &before);
+    if (code || !tree_side_has_links(&before))
+        return code;
+    *file_id = before.state.meta.file_id;
+    struct mark *mark = mark_of(search, revision, *file_id);
+    if (mark->is_done ||
+        (code = test_loss(&search->source, life, revision, before.state.meta.links, &is_loss)))
+        return code;
+    mark->is_done = is_loss || revision <= life->last; /* a name that stays may know more */
+    if (!is_loss || (code = read_revision(search, revision)))
+        return code;
+    for (const struct ended *ended = mark->ended; ended; ended = ended->next)
+        lives_take(&search->list.lives, ended->life);
+    return ERR_OK;
+}
+
+/* Takes the lives of the names that the file lost during life, or that were deleted together with
+ * it. */
+static enum err_code take_lost_links(struct search *search, const struct key_life *life)
+{
+    struct loaded_key *record;
+    uint64_t file_id = 0;
+    enum err_code code = lives_load(
+        &search->list.lives, part_key(PART_RECORD, life->key->key, search->source.arena), &record);
+    const struct key_life *records = code ? NULL : lives_find_at(record, life->last);
+    if (records && !life_is_current(life))
+        code = take_lost_at(search, life, life->last + 1, &file_id);
+    for (size_t i = 0; records && i < records->count && !code; i++)
+        if (records->versions[i].mod.main <= life->last)
+            code = take_lost_at(search, life, records->versions[i].mod.main, &file_id);
+    return code;
 }
 
 /* ---- taking lives ---- */
@@ -238,7 +371,7 @@ static enum err_code expand(struct search *search, const struct key_life *life, 
     else if (has_outside)
         erasure_list_cover(&search->list, key_interval_of(search->arena, name));
     if (!code && has_outside)
-        code = lost_links_take(&search->lost_links, &search->source, life);
+        code = take_lost_links(search, life);
     return code ? code : erasure_list_add_life(&search->list, life);
 }
 
@@ -399,7 +532,6 @@ enum err_code erasure_plan_run(const struct history_source *source,
     struct search search = {.list.lives.source = source, .source = *source};
     search.source.arena = &scratch;
     search.arena = &search.list.lives.arena;
-    search.lost_links.lives = &search.list.lives;
     enum err_code code = load_paths(source, query, &search.paths);
     if (!code)
         code = take_paths(&search);
@@ -417,7 +549,7 @@ enum err_code erasure_plan_run(const struct history_source *source,
         code = finish(&search, ret);
     buf_release(&search.originals);
     buf_release(&search.revisions);
-    lost_links_release(&search.lost_links);
+    hash_table_release(&search.marks);
     erasure_list_release(&search.list);
     arena_release(&scratch);
     return code;

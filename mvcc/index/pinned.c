@@ -78,26 +78,3 @@ enum err_code pinned_add_exclusive(struct batch *batch, const struct head *head,
         *sum += sign * (int64_t)stored_size(head);
     return code;
 }
-
-enum err_code pinned_exclusive_total(const struct view *view, uint64_t *ret, struct err *err)
-{
-    static const uint8_t column = COLUMN_PINNED;
-    struct view_iterator *rows = view_iterator_new(view);
-    enum err_code code = ERR_OK;
-    *ret = 0;
-    for (view_iterator_seek(rows, bytes_of(&column, 1));
-         !code && view_iterator_valid(rows) && view_iterator_key(rows).data[0] == column;
-         view_iterator_next(rows)) {
-        struct bytes key = view_iterator_key(rows), value = view_iterator_value(rows);
-        uint64_t owners = 0;
-        code = key.size == ROW_SIZE && value.size == COUNT_SIZE
-                   ? index_owners_in(view, revision_decode(key.data + 1), &owners, err)
-                   : corrupt(err);
-        if (!code && owners == get_le64(value.data))
-            *ret += get_le64(value.data + 8);
-    }
-    if (!code)
-        code = view_iterator_status(rows, err);
-    view_iterator_free(rows);
-    return code;
-}

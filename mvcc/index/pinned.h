@@ -62,8 +62,5 @@ enum err_code pinned_count(struct batch *batch, const struct head *head, int cha
  * this with -1 before its references change, and with 1 afterwards. */
 enum err_code pinned_add_exclusive(struct batch *batch, const struct head *head, int sign,
                                    int64_t *sum, struct err *err) MUST_USE;
-/* Adds up the sizes of all such value rows. */
-enum err_code pinned_exclusive_total(const struct view *view, uint64_t *ret,
-                                     struct err *err) MUST_USE;
 
 #endif

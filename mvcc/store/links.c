@@ -75,17 +75,6 @@ enum err_code links_exist(const struct view *view, bool *ret, struct err *err)
     return rows_end(rows, err);
 }
 
-enum err_code links_shared_bytes(const struct view *view, uint64_t *ret, struct err *err)
-{
-    static const uint8_t kind[] = {COLUMN_LINK, LINK_ROW_SHARED};
-    struct bytes prefix = bytes_of(kind, sizeof kind);
-    struct view_iterator *rows = view_iterator_new(view);
-    *ret = 0;
-    for (view_iterator_seek(rows, prefix); is_within(rows, prefix); view_iterator_next(rows))
-        *ret += number_of(view_iterator_value(rows));
-    return rows_end(rows, err);
-}
-
 /* ---- one name ---- */
 
 struct name {

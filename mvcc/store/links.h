@@ -39,8 +39,5 @@ enum err_code links_find(const struct view *view, uint64_t file_id, struct bytes
                          struct arena *arena, struct bytes *ret, struct err *err) MUST_USE;
 /* Finds out whether any file is listed. */
 enum err_code links_exist(const struct view *view, bool *ret, struct err *err) MUST_USE;
-/* Adds up the bytes by which the sum over all live keys is too high, since a shared value counts
- * once. */
-enum err_code links_shared_bytes(const struct view *view, uint64_t *ret, struct err *err) MUST_USE;
 
 #endif

@@ -2,7 +2,6 @@
 
 #include "mvcc/history/undo.h"
 #include "mvcc/store/erase.h"
-#include "mvcc/store/growth.h"
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/links.h"
 #include "mvcc/store/pieces.h"
@@ -12,38 +11,6 @@
 #include "mvcc/store/rollout_marks.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/level.h"
-
-/* Admits a change without deleting history for it, because that may be its source. */
-static enum err_code overdraw(struct txn *txn, const struct plan *plan)
-{
-    quota_overdraft_force(txn->quota, history_ceiling(txn->store), plan->bytes);
-    return ERR_OK;
-}
-
-enum err_code plan_admit(struct txn *txn, const struct history_change *change,
-                         const struct plan *plan, struct err *err)
-{
-    unsigned level = txn->store->level;
-    bool is_publish = change->action == HISTORY_PUBLISH, is_pin = change->action == HISTORY_PIN;
-    /* The mistake that an undo or a restore repairs may have filled the quota. */
-    bool uses_reserve = !is_publish && !is_pin && level >= LEVEL_SAFEGUARDS;
-    enum err_code code = alarm_check(txn->store, plan->creates, err);
-    if (!code && change->has_new_times) /* a rollback */
-        return overdraw(txn, plan);
-    if (code || !plan->creates)
-        return code;
-    if (level < LEVEL_HISTORY_SPACE && (is_publish || (is_pin && !change->revision)))
-        return txn_admit(txn, plan->bytes, false, err);
-    if (level < LEVEL_HISTORY_SPACE)
-        return quota_check(txn->quota, history_ceiling(txn->store), plan->bytes, uses_reserve, err);
-    int64_t growth = is_pin; /* even that of an empty folder adds its name */
-    code = growth_add_plan(txn, change, plan, &growth, err);
-    if (!code)
-        code = txn_admit_growth(txn, growth, uses_reserve, err);
-    if (code)
-        return code;
-    return is_publish ? txn_admit(txn, plan->bytes, false, err) : overdraw(txn, plan);
-}
 
 enum err_code plan_put_value(struct txn *txn, const struct plan_step *step, struct bytes key,
                              int64_t lease, struct err *err)

@@ -13,7 +13,7 @@
 enum err_code history_change_apply(struct txn *txn, const struct history_change *change,
                                    struct err *err) MUST_USE;
 
-/* ---- between restore.c and pin.c ---- */
+/* ---- between restore.c, pin.c and admission.c ---- */
 
 /* Returns NO_SPACE unless the plan fits. The quota never refuses a rollback: the bad change may be
  * what has filled it. A change that reads the history never waits for a compaction, which could

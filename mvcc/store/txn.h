@@ -85,9 +85,27 @@ enum err_code txn_delete_protected(struct txn *txn, const struct kv_delete *del,
 /* Adds the fields of note to the note of the revision. */
 void txn_note(struct txn *txn, const struct note *note);
 
-/* Checks that the files may grow by bytes (growth.h). Every request that the quota refuses to the files fails here.
- * uses_reserve: they may exceed it by QUOTA_RESERVE. NO_SPACE. */
-enum err_code txn_admit_growth(struct txn *txn, int64_t bytes, bool uses_reserve, struct err *err) MUST_USE;
+/* ---- admission.c ---- */
+
+/* The chosen way through a txn: for each of its operations that is a txn, the way through that. */
+struct txn_path {
+    const struct kv_op *ops;
+    size_t op_count;
+    bool succeeded;
+    struct txn_path *nested;                /* op_count of them; NULL when no operation is a txn */
+};
+
+struct txn_weight {
+    uint64_t bytes;                     /* what the txn adds to the quota, at most */
+    bool has_put, frees;
+    bool has_content;                   /* more than small records of the system range */
+    bool has_piece;                     /* it puts a piece */
+    bool has_list;                      /* it puts a list, whose pieces are not in bytes */
+};
+
+/* Checks that the files have space for what path adds to them, and then calls txn_admit. NO_SPACE, IO, CORRUPT. */
+enum err_code txn_admit_path(struct txn *txn, const struct txn_path *path, const struct txn_weight *weight,
+                             struct err *err) MUST_USE;
 /* Checks that bytes more fit below the ceiling; frees is as for quota_check. NO_SPACE: they do not. If deleting
  * history would help (proto/quota_room.h), that is requested, and fits_compacted is set. */
 enum err_code txn_admit(struct txn *txn, uint64_t bytes, bool frees, struct err *err) MUST_USE;

@@ -9,6 +9,7 @@
 #endif
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* Prints file, line, function and the fact that does not hold, then aborts. */
 _Noreturn void check_failed(const char *file, int line, const char *function, const char *fact);
@@ -33,5 +34,6 @@ extern bool verify_is_on;
     ((type *)((char *)(pointer)-__builtin_offsetof(type, member)))
 
 #define ARRAY_COUNT(array) (sizeof(array) / sizeof((array)[0]))
+static inline uint64_t min_u64(uint64_t a, uint64_t b) { return a < b ? a : b; }
 
 #endif

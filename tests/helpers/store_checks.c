@@ -7,9 +7,9 @@
  * and m follow as they are, but for the rows of m that are this member's own.
  */
 #include "mvcc/index/changes.h"
+#include "mvcc/index/link_rows.h"
 #include "mvcc/index/names.h"
 #include "mvcc/store/lease_rows.h"
-#include "mvcc/store/links.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
@@ -291,6 +291,35 @@ static enum err_code column_count(struct walker *walker, enum column column, uin
     return view_iterator_status(walker->iterator, err);
 }
 
+/* The sum over all live keys is too high by the values that hard links share. */
+static enum err_code subtract_shared(struct walker *walker, uint64_t *live, struct err *err)
+{
+    seek_column(walker, COLUMN_LINK);
+    for (; in_column(walker, COLUMN_LINK); view_iterator_next(walker->iterator)) {
+        struct bytes value = view_iterator_value(walker->iterator);
+        if (view_iterator_key(walker->iterator).data[1] == LINK_ROW_SHARED && value.size == 8)
+            *live -= get_le64(value.data);
+    }
+    return view_iterator_status(walker->iterator, err);
+}
+
+/* It lacks the values that only pins keep. Their rows have the number of copies, and the size. */
+static enum err_code add_pinned(struct walker *walker, uint64_t *live, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    seek_column(walker, COLUMN_PINNED);
+    for (; !code && in_column(walker, COLUMN_PINNED); view_iterator_next(walker->iterator)) {
+        struct bytes key = view_iterator_key(walker->iterator), value = view_iterator_value(walker->iterator);
+        uint64_t owners = 0;
+        code = key.size == 1 + REVISION_SIZE && value.size == 16
+                   ? index_owners_in(&walker->view, revision_decode(key.data + 1), &owners, err)
+                   : err_set(err, ERR_CORRUPT, "a count of pinned copies is damaged");
+        if (!code && owners == get_le64(value.data))
+            *live += get_le64(value.data + 8);
+    }
+    return code ? code : view_iterator_status(walker->iterator, err);
+}
+
 static enum err_code changes_count(struct walker *walker, uint64_t *ret, struct err *err)
 {
     struct change_cursor cursor;
@@ -352,13 +381,10 @@ enum err_code store_validate(struct store *store, struct err *err)
     if (!code)
         code = lease_rows_validate(&walker.view, store->batch, &totals.hanging, err);
     batch_clear(store->batch);
-    uint64_t shared = 0;
     if (!code)
-        code = links_shared_bytes(&walker.view, &shared, err);
-    uint64_t pinned = 0;
+        code = subtract_shared(&walker, &totals.live_bytes, err);
     if (!code)
-        code = pinned_exclusive_total(&walker.view, &pinned, err);
-    totals.live_bytes += pinned - shared;
+        code = add_pinned(&walker, &totals.live_bytes, err);
     if (!code)
         code = totals_check(store, &totals, err);
     walker_release(&walker);

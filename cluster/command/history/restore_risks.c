@@ -138,29 +138,23 @@ static void warn_of_fragments(const struct risks *risks)
 
 /* ---- all risks ---- */
 
-/* Sets *ret_is_alone if the cluster has one member, whose mount publishes no locks. */
-static enum err_code find_if_alone(struct risks *risks, bool *ret_is_alone)
-{
-    if (risks->invocation->client.publisher)
-        return ERR_OK; /* it has no mount to ask */
-    struct socket_response response;
-    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
-    enum err_code code = client_call(&risks->invocation->client, &request, &response, risks->err);
-    if (code == ERR_OK)
-        *ret_is_alone = response.report->members == response.report->last_member;
-    return code;
-}
-
-static enum err_code check_all_locks(struct risks *risks, bool is_alone)
+static enum err_code check_all_locks(struct risks *risks)
 {
     const struct change_list *plan = risks->plan;
+    struct client *client = &risks->invocation->client;
     struct location of_member = {0};
-    risks->mount = &risks->invocation->location;
-    if (is_alone && !risks->mount->mountpoint &&
-        location_of_socket(risks->invocation->client.path, &of_member))
-        risks->mount = &of_member;
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    /* A publishing credential may not list the members. */
     enum err_code code =
-        file_locks_exist(&risks->invocation->client, &risks->has_published_locks, risks->err);
+        client->publisher ? ERR_OK : client_call(client, &request, &response, risks->err);
+    if (code)
+        return code;
+    bool is_alone = client->publisher || response.report->members == response.report->last_member;
+    risks->mount = &risks->invocation->location;
+    if (is_alone && !risks->mount->mountpoint && location_of_socket(client->path, &of_member))
+        risks->mount = &of_member;
+    code = file_locks_exist(client, &risks->has_published_locks, risks->err);
     for (size_t i = 0; i < plan->count && code == ERR_OK; i++)
         if (!plan->items[i].difference.is_directory)
             code = check_locks(risks, &plan->items[i].difference, is_alone);
@@ -174,16 +168,12 @@ enum err_code restore_risks_print(struct invocation *invocation, const struct ch
 {
     struct risks risks = {
         .invocation = invocation, .plan = plan, .err = err, .may_rename = action == HISTORY_UNDO};
-    bool is_alone = true;
-    enum err_code code = find_if_alone(&risks, &is_alone);
-    if (code == ERR_OK) {
-        warn_of_fragments(&risks);
-        if (action == HISTORY_RESTORE) {
-            check_links(&risks);
-            warn_of_lone_link(&risks);
-        }
-        code = check_all_locks(&risks, is_alone);
+    warn_of_fragments(&risks);
+    if (action == HISTORY_RESTORE) {
+        check_links(&risks);
+        warn_of_lone_link(&risks);
     }
+    enum err_code code = check_all_locks(&risks);
     *ret_count = risks.count;
     return code;
 }
@@ -193,7 +183,5 @@ enum err_code restore_risks_find_locked(struct invocation *invocation,
                                         struct err *err)
 {
     struct risks risks = {.invocation = invocation, .plan = plan, .err = err, .locked = ret};
-    bool is_alone = true;
-    enum err_code code = find_if_alone(&risks, &is_alone);
-    return code ? code : check_all_locks(&risks, is_alone);
+    return check_all_locks(&risks);
 }

@@ -114,20 +114,15 @@ static unsigned capabilities(struct kv *kv)
 static void status(struct kv *kv, struct kv_status *ret)
 {
     const struct archive_kv *archive = archive_of(kv);
-    struct store_history history;
-    store_history_get(archive->store, &history);
     *ret = (struct kv_status){.origin_id = archive->origin_id,
-                              .revision = history.revision,
-                              .compact_revision = history.floor,
-                              .client_floor = history.floor,
-                              .history_since = history.since,
                               .file_size_max = FILE_SIZE_LIMIT,
                               .has_quorum = true,
                               .clock = store_clock(archive->store),
                               .level = LEVEL_KNOWN,
                               .is_guarded = store_hides_client_keys(archive->store),
                               .version = PACKAGE_VERSION};
-    store_quota_get(archive->store, &ret->quota_used, &ret->quota_limit, &ret->key_count);
+    store_fill_status(archive->store, ret);
+    ret->client_floor = ret->compact_revision;
 }
 
 /* There is no change to report. */

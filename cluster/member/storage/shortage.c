@@ -73,28 +73,23 @@ struct disk_report shortage_get(const struct shortage *shortage, raft_id id)
 
 /* ---- the history that is wanted ---- */
 
-static uint64_t smaller(uint64_t left, uint64_t right)
-{
-    return left < right ? left : right;
-}
-
 uint64_t shortage_wanted_by(const struct disk_report *report, uint64_t history_bytes)
 {
     if (report->state == DISK_FINE)
         return 0;
-    uint64_t lacking = SPACE_ENOUGH - smaller(report->free, SPACE_ENOUGH);
+    uint64_t lacking = SPACE_ENOUGH - min_u64(report->free, SPACE_ENOUGH);
     if (report->state == DISK_LOW) {
         bool helps = !report->obstacle && lacking && history_bytes >= lacking &&
                      history_bytes >= SHORTAGE_HISTORY_MIN;
         return helps || MUTANT(SPACE_DELETES_IN_VAIN)
-                   ? smaller(lacking + SHORTAGE_SLACK, history_bytes)
+                   ? min_u64(lacking + SHORTAGE_SLACK, history_bytes)
                    : SHORTAGE_HOPELESS;
     }
     /* A tight disk still works. The history may keep half of what it and the margin add up to. */
-    uint64_t margin = report->free - smaller(report->free, SPACE_LOW);
+    uint64_t margin = report->free - min_u64(report->free, SPACE_LOW);
     if (report->obstacle || history_bytes <= margin || history_bytes < SHORTAGE_SLACK)
         return 0;
-    return smaller(lacking + SHORTAGE_SLACK, (history_bytes - margin) / 2);
+    return min_u64(lacking + SHORTAGE_SLACK, (history_bytes - margin) / 2);
 }
 
 static bool is_absent(const struct shortage *shortage, raft_id id)
