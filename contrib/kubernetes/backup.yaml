@@ -35,7 +35,7 @@ metadata:
 spec:
   accessModes: [ReadWriteOnce]
   resources:
-    requests: {storage: 20Gi}
+    requests: {storage: 64Gi} # 15 backups of twice the default quota of members.yaml
 ---
 apiVersion: batch/v1
 kind: CronJob
