@@ -362,7 +362,10 @@ static int setup_old(void **state)
     return setup_member_of(state, 1, LEVEL_HISTORY_SPACE - 1);
 }
 
-#define OLD_MEMBER(test) {#test " at the old level", test, setup_old, teardown, NULL}
+#define OLD_MEMBER(test)                                                                           \
+    {                                                                                              \
+#test " at the old level", test, setup_old, teardown, NULL                                 \
+    }
 
 int main(void)
 {

@@ -172,7 +172,7 @@ static void test_the_mount_refuses_what_the_store_would(void **state)
 static void test_what_does_not_grow_needs_no_quota(void **state)
 {
     static const struct change changes[] = {
-        {100, O_TRUNC, 0, 100, 0}, {100, 0, 50, 50, 0},         {100, 0, 50, 0, 0},
+        {100, O_TRUNC, 0, 100, 0}, {100, 0, 50, 50, 0},           {100, 0, 50, 0, 0},
         {LARGE, 0, 4096, 4096, 0}, {LARGE, O_TRUNC, 0, LARGE, 0},
     };
     (void)state;
