@@ -15,6 +15,11 @@
  * more than windows. */
 #define CROWD_EDITED_MAX 64
 
+static uint64_t window_end(uint64_t offset)
+{
+    return (offset / PIECE_SIZE + 1) * PIECE_SIZE;
+}
+
 /* ---- extents ---- */
 
 size_t rope_index(const struct rope *rope, uint64_t offset)

@@ -119,8 +119,7 @@ static enum err_code mark_pieces(struct erasure_list *list, const struct life_ve
     return code == ERR_COMPACTED ? ERR_OK : code;
 }
 
-/* The first file that uses a piece puts it again without its lease. */
-/* Adds key if it is a piece that was deleted before a file has used it. */
+/* Adds key if it is a piece that no file has used: the first would have put it without its lease. */
 static enum err_code add_unsaved(void *context, struct bytes key)
 {
     struct erasure_list *list = context;

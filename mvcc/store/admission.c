@@ -158,9 +158,22 @@ static int64_t name_bytes(struct bytes key, const struct tree_side *side)
                      side->has_record * (sizeof KV_META_PREFIX + key.size + side->record.size));
 }
 
-/* shares_with_pin: the step copies to or from a pin, whose value rows count only once. */
-static enum err_code add_step(struct txn *txn, const struct plan_step *step, bool shares_with_pin,
-                              int64_t *sum, struct err *err)
+/* Finds out whether the value row that step refers to counts among the files already, and will not
+ * count twice: it is that of a pin, or a new pin shares it with the current file. */
+static enum err_code test_shared(struct txn *txn, const struct history_change *change,
+                                 const struct tree_pair *pair, bool *ret, struct err *err)
+{
+    struct head now;
+    *ret = kv_is_pin(change->revision);
+    if (*ret || change->action != HISTORY_PIN)
+        return ERR_OK;
+    enum err_code code = txn_head(txn, pair->key, &now, err);
+    *ret = !code && revision_compare(now.place, pair->after.value.place) == 0;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static enum err_code add_step(struct txn *txn, const struct history_change *change,
+                              const struct plan_step *step, int64_t *sum, struct err *err)
 {
     const struct tree_side *before = &step->pair.before, *after = &step->pair.after;
     struct bytes key = step->pair.key;
@@ -174,11 +187,12 @@ static enum err_code add_step(struct txn *txn, const struct plan_step *step, boo
                         &replaced, err);
     bool is_further_link =
         step->joins_file || (step->link_count > 1 && !bytes_equal(step->first_link, key));
-    if (!code && after->has_value && !is_further_link) {
-        bool is_shared = shares_with_pin && !after->value.is_inline && !after->value.list_size;
-        counted = is_shared ? (int64_t)after->value.size : 0;
+    bool writes = after->has_value && !is_further_link, is_shared = false;
+    if (!code && writes && !after->value.is_inline && !after->value.list_size)
+        code = test_shared(txn, change, &step->pair, &is_shared, err);
+    counted = is_shared ? (int64_t)after->value.size : 0;
+    if (!code && writes)
         code = add_content(txn, step, sum, &counted, err);
-    }
     /* What is counted already may be the very bytes that are replaced. */
     *sum += replaced < -counted ? replaced : -counted;
     return code;
@@ -196,7 +210,7 @@ enum err_code plan_admit(struct txn *txn, const struct history_change *change,
     if (code || (!plan->creates && !is_rollback))
         return code;
     for (size_t i = 0; has_space && !is_rollback && i < plan->count && !code; i++)
-        code = add_step(txn, plan->steps[i], is_pin || kv_is_pin(change->revision), &growth, err);
+        code = add_step(txn, change, plan->steps[i], &growth, err);
     if (code || (has_space && (code = admit_growth(txn, growth, uses_reserve, err))))
         return code;
     if (is_publish || (!has_space && is_pin && !change->revision))

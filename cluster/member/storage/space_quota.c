@@ -72,7 +72,7 @@ static void decide(struct space_quota *quota)
     store_history_get(common->store, &history);
     uint64_t present = settings.quota_of_disks;
     struct entry_request request = {
-        .kind = ENTRY_QUOTA, .default_quota = space_quota_for(smallest, present, history.live)};
+        .kind = ENTRY_QUOTA, .default_quota = space_quota_for(smallest, present, history.files)};
     /* Only a founder proposes the first default. Once there is one, every leader updates it. */
     if ((present || quota->is_founder) && request.default_quota != present &&
         proposer_propose_own(quota->proposer, common->raft, &request,

@@ -403,6 +403,21 @@ static void a_pin_needs_space_only_for_its_keys(void **state)
     assert_ok(pin_action(tree, HISTORY_PIN, "/d", "p"));
 }
 
+static void a_pin_of_the_past_needs_space_for_what_is_deleted(void **state)
+{
+    struct tree *tree = *state;
+    put_files(tree, 2, SIZE, false);
+    struct history_change past = {.action = HISTORY_PIN,
+                                  .scope = scope_of("/d"),
+                                  .name = B("p"),
+                                  .revision = store_revision(tree->store)};
+    remove_all(tree);
+    fill(tree, 1000);
+    assert_refused(tree, change(tree, past));
+    set_quota(tree, QUOTA + 2UL * SIZE);
+    assert_ok(change(tree, past));
+}
+
 static void entries_with_one_base_stop_together(void **state)
 {
     struct tree *tree = begin_at(OLD_LEVEL);
@@ -800,6 +815,7 @@ int main(void)
         QUOTA_TEST(a_publish_stops_at_the_quota),
         cmocka_unit_test(restore_and_undo_stop_after_the_reserve),
         QUOTA_TEST(a_pin_needs_space_only_for_its_keys),
+        QUOTA_TEST(a_pin_of_the_past_needs_space_for_what_is_deleted),
         cmocka_unit_test(entries_with_one_base_stop_together),
         QUOTA_TEST(a_full_quota_admits_what_does_not_grow),
         QUOTA_TEST(so_does_a_quota_below_the_files_and_the_reserve),
