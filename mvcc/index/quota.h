@@ -52,7 +52,6 @@ enum err_code quota_overdraft_begin(struct quota *quota, uint64_t limit, uint64_
 /* Likewise for a rollback and the like, which are always admitted. */
 void quota_overdraft_force(struct quota *quota, uint64_t limit, uint64_t bytes);
 void quota_overdraft_end(struct quota *quota);
-uint64_t quota_overdraft(struct quota *quota);              /* as published; any thread */
 void quota_charge(struct quota *quota, int64_t bytes);      /* never below 0: stops there */
 void quota_count_keys(struct quota *quota, int64_t keys);   /* live user keys came or went */
 void quota_count_live(struct quota *quota, int64_t bytes);  /* live bytes came or went */
@@ -69,10 +68,9 @@ void quota_publish(struct quota *quota);
 /* Goes on from hash with the writer's counters. */
 uint64_t quota_fold(const struct quota *quota, uint64_t hash);
 void quota_get(struct quota *quota, uint64_t *ret_used, uint64_t *ret_keys);
-/* Returns the live bytes, at most as many as are used; any thread. */
-uint64_t quota_live(struct quota *quota);
-/* Likewise the files, and their base. */
-uint64_t quota_files(struct quota *quota);
-uint64_t quota_base(struct quota *quota);
+struct quota_parts {
+    uint64_t live, files, base, overdraft;      /* live is at most what is used */
+};
+struct quota_parts quota_get_parts(struct quota *quota);    /* as published; any thread */
 
 #endif

@@ -67,7 +67,7 @@ enum err_code alarm_apply_client(struct store *store, const struct kv_alarm *ala
 
 void alarm_publish(struct store *store)
 {
-    store->is_quota_full = quota_is_full(config_current(store->config)->quota_limit, quota_files(store->quota));
+    store->is_quota_full = quota_is_full(config_current(store->config)->quota_limit, quota_get_parts(store->quota).files);
     store->alarm = store->is_alarmed;
     if (!store->alarms.count && !store->alarm_count)
         return;

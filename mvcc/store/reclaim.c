@@ -60,7 +60,7 @@ static kv_rev piece_end(struct store *store, kv_rev from, kv_rev end)
 bool store_reclaim_is_due(struct store *store, bool is_disk_short)
 {
     uint64_t parts = is_disk_short ? RECLAIM_SHORT_PARTS : 1;
-    uint64_t live = quota_live(store->quota);
+    uint64_t live = quota_get_parts(store->quota).live;
     return store->backend->ops->reclaim &&
            (store->reclaim_from ||
             store->deleted_bytes >= (live > RECLAIM_LEAST ? live : RECLAIM_LEAST) / parts);

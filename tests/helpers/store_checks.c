@@ -356,9 +356,9 @@ static enum err_code totals_check(struct store *store, const struct totals *tota
         code = equal("keys with a lease and their rows", totals->leased, totals->hanging, err);
     if (!code)
         code = equal("live bytes and their count", totals->live_bytes < used ? totals->live_bytes : used,
-                     quota_live(store->quota), err);
+                     quota_get_parts(store->quota).live, err);
     /* Chunks that were staged below LEVEL_HISTORY_SPACE are not counted. */
-    uint64_t staged = quota_live(store->quota) - quota_files(store->quota);
+    uint64_t staged = quota_get_parts(store->quota).live - quota_get_parts(store->quota).files;
     if (!code && staged > totals->staged_bytes)
         code = equal("staged bytes and their count", totals->staged_bytes, staged, err);
     return code ? code : equal("live keys and their count", totals->live_user_keys, keys, err);

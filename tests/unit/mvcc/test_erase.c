@@ -184,9 +184,9 @@ static void a_value_that_only_a_pin_keeps_is_live_until_its_release(void **state
     put(rig, "/d/a", ROW_SIZE);
     assert_ok(pin(rig, "p", 0));
     delete_file(rig, "/d/a");
-    uint64_t live = quota_live(rig->member.store->quota);
+    uint64_t live = quota_get_parts(rig->member.store->quota).live;
     assert_int_equal(erase(rig, ""), 0);
-    assert_int_equal(quota_live(rig->member.store->quota), live + ROW_SIZE);
+    assert_int_equal(quota_get_parts(rig->member.store->quota).live, live + ROW_SIZE);
     assert_ok(unpin(rig, "p"));
     assert_int_equal(erase(rig, PIN_DATA_PREFIX), ROW_SIZE);
 }
