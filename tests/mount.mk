@@ -66,7 +66,7 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/released/erased/c5fe36db.tar.xz tests/released/write-erased \
 	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop tests/mount/crash-erasures.sh \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients tests/mount/upgrade-sync \
-	tests/mount/upgrade-low-level tests/mount/upgrade-quota tests/mount/upgrade-rollout \
+	tests/mount/quota-soak tests/mount/upgrade-low-level tests/mount/upgrade-quota tests/mount/upgrade-rollout \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py \
 	tests/mount/namespaces.py tests/mount/claim.py tests/mount/connections.py tests/mount/kept.py \
 	tests/mount/permissions.py tests/mount/shared_maps.py
@@ -85,7 +85,7 @@ ROUNDS = 300
 unhurried = MOUNT_TEST_SECONDS=86400 $(isolated) --network
 soak = $(unhurried) $(SHELL) $(srcdir)/tests/mount/crash-loop
 MOUNT_TESTS = $(sort $(filter tests/mount/%,$(SCRIPT_TESTS)))
-.PHONY: mount-check mount-full kill-soak power-soak fleet-kills
+.PHONY: mount-check mount-full kill-soak power-soak fleet-kills quota-soak
 mount-check: all
 	$(MAKE) check TESTS='$(MOUNT_TESTS)'
 MOUNT_FULL = $(MOUNT_TESTS)
@@ -97,6 +97,9 @@ kill-soak: all $(check_PROGRAMS)
 fleet-kills: all $(MOUNT_HELPERS)
 	$(unhurried) $(SHELL) $(srcdir)/tests/mount/fleet-kills $(ROUNDS) \
 	  '$(abs_top_builddir)/fleet-kills.count'
+quota-soak: MINUTES = 10
+quota-soak: all
+	$(unhurried) $(SHELL) $(srcdir)/tests/mount/quota-soak $(MINUTES)
 power-soak: all tests/mount/ledger tests/lossy/lossy-restore $(check_DATA)
 	$(soak) power $(ROUNDS) '$(abs_top_builddir)/power-soak.count'
 

@@ -83,6 +83,7 @@ LONG_TESTS = \
 	tests/script/guide-in-use \
 	tests/mount/15-rename-folder.sh \
 	tests/mount/53-full-disk.sh \
+	tests/mount/53-small-disk.sh \
 	tests/script/guide-deploy \
 	tests/script/health \
 	tests/script/frozen \
