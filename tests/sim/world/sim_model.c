@@ -597,6 +597,8 @@ static enum err_code pin(struct sim_model *model, const struct history_change *c
         plan.copied += inline_bytes(old);
         plan.growth += (int64_t)(key.size + inline_bytes(old));
         shared += old->value.size - inline_bytes(old);
+        if (!live(model->keys[i]) || live(model->keys[i])->place != old->place)
+            plan.revived += kv_is_pin(change->revision) ? 0 : old->value.size - inline_bytes(old);
     }
     if (model->is_alarmed || sim_quota_admit_plan(&model->quota, &plan))
         return ERR_NO_SPACE;

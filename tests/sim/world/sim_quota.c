@@ -153,11 +153,12 @@ enum err_code sim_quota_admit_lease(struct sim_quota *quota, bool is_of_mount, b
 enum err_code sim_quota_admit_plan(struct sim_quota *quota, const struct sim_plan *plan)
 {
     uint64_t records = (plan->paths + PLAN_PATHS_MORE) * PATH_BYTES_MAX;
+    int64_t growth = plan->growth + (int64_t)plan->revived;
     bool has_reserve = !plan->is_pin && quota->level >= LEVEL_SAFEGUARDS;
     enum err_code code =
         limits_files(quota)
-            ? admit_files(quota, plan->growth - (plan->is_pin ? 0 : (int64_t)records),
-                          plan->growth + (int64_t)records, has_reserve ? QUOTA_RESERVE : 0)
+            ? admit_files(quota, growth - (plan->is_pin ? 0 : (int64_t)records),
+                          growth + (int64_t)records, has_reserve ? QUOTA_RESERVE : 0)
             : admit_total(quota, plan->copied, plan->copied + records, has_reserve,
                           plan->is_pin && plan->is_of_present);
     if (!code)

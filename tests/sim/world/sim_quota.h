@@ -60,6 +60,7 @@ struct sim_plan {
     uint64_t paths;  /* files that it writes or deletes */
     uint64_t copied; /* bytes of values that it stores again */
     int64_t growth;  /* of the files, without records */
+    uint64_t revived; /* values that only the history had: they join the files at a compaction */
     bool is_pin, is_of_present;
 };
 
