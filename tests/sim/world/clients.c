@@ -436,6 +436,16 @@ static void answered(struct kv_request *request, enum err_code code)
         client->host = 0;
 }
 
+/* The membership rises before the store, which may wait for disk space; a fetched store rises
+ * before the membership. */
+static unsigned applied_level(const struct sim_host *host)
+{
+    struct store_settings settings;
+    store_settings_get(node_store(host->node), &settings);
+    unsigned level = node_membership(host->node)->level;
+    return settings.level < level ? settings.level : level;
+}
+
 static void ask(struct world *world, struct client *client, struct sim_host *host)
 {
     struct clients *clients = world->clients;
@@ -460,7 +470,7 @@ static void ask(struct world *world, struct client *client, struct sim_host *hos
     operation->reopenings = host->node->reopen.times;
     operation->store_changed = is_reopening(host);
     operation->level = host->level;
-    operation->cluster_level = node_membership(host->node)->level;
+    operation->cluster_level = applied_level(host);
     if (operation->tag % 5) {
         operation->author = (struct author){.has_uid = true, .uid = (uint32_t)operation->tag};
         snprintf(operation->author.program, sizeof operation->author.program, "client-%u", (unsigned)(uint8_t)client->number);
