@@ -53,7 +53,7 @@ done
 cmp "$work/source" "$mnt/file" || wrong "the file differs"
 is "a file that was not written again" "$(cat "$mnt/kept")" kept
 case $(line history) in
-*"shortened: quota leaves no more space") ;;
+*"shortened: quota for history nearly full") ;;
 *) wrong "the status says of the history: $(line history)" ;;
 esac
 newest=$(revision)

@@ -64,7 +64,7 @@ static void test_history_says_why_it_is_short(void **state)
     status.history_since = 1000 * NS_PER_S;
     status.clock = 1010 * NS_PER_S;
     status.history_reason = KV_HISTORY_QUOTA;
-    assert_history(&status, "since 1970-01-01T00:16:40.000Z, shortened: quota leaves no more space");
+    assert_history(&status, "since 1970-01-01T00:16:40.000Z, shortened: quota for history nearly full");
     status.history_reason = KV_HISTORY_DISK;
     assert_history(&status, "since 1970-01-01T00:16:40.000Z, shortened: disk nearly full");
     status.history_reason = KV_HISTORY_ASKED;
