@@ -57,9 +57,9 @@ struct sim_quota {
 
 /* What a restore or pin writes. */
 struct sim_plan {
-    uint64_t paths;  /* files that it writes or deletes */
-    uint64_t copied; /* bytes of values that it stores again */
-    int64_t growth;  /* of the files, without records */
+    uint64_t paths;   /* files that it writes or deletes */
+    uint64_t copied;  /* bytes of values that it stores again */
+    int64_t growth;   /* of the files, without records */
     uint64_t revived; /* values that only the history had: they join the files at a compaction */
     bool is_pin, is_of_present;
 };
