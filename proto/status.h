@@ -9,7 +9,7 @@
 /* In the status and in the log. */
 #define STATUS_NO_INODES " (no inodes)" /* after the name of a member that is low on disk */
 #define STATUS_QUOTA_FULL \
-    "quota full: delete files, or raise the setting \"quota\"; a mistaken copy can be removed, and then erased with \"concordfs erase\""
+    "quota full: delete files, or raise the setting \"quota\"; pins count too; a mistaken copy can be removed, and then erased with \"concordfs erase\""
 #define STATUS_EXPOSED                                                                             \
     "clients need a certificate, but every local user can read their keys on a mount: "            \
     "run \"concordfs put .concordfs/config/client_keys private\""

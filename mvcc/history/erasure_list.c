@@ -217,11 +217,6 @@ static enum err_code add_key(struct erasure_list *list, struct loaded_key *key,
 
 /* ---- released pins ---- */
 
-void erasure_list_cover(struct erasure_list *list, struct key_interval interval)
-{
-    buf_append(&list->intervals, bytes_of(&interval, sizeof interval));
-}
-
 static int by_first(const void *left, const void *right)
 {
     return bytes_compare(((const struct key_interval *)left)->first,

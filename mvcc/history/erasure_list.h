@@ -30,9 +30,7 @@ void erasure_list_add_output(struct erasure_list *list, const struct loaded_key 
                              const struct life_version *version);
 /* Adds all deleted pieces that no version with content uses. */
 enum err_code erasure_list_add_all_unused(struct erasure_list *list) MUST_USE;
-/* Notes keys of the files, for the next call. Two intervals are equal, or do not overlap. */
-void erasure_list_cover(struct erasure_list *list, struct key_interval interval);
-/* Adds what released pins have of those keys. */
+/* Adds what released pins have of the keys in list->intervals, which are equal or apart. */
 enum err_code erasure_list_add_copies(struct erasure_list *list) MUST_USE;
 /* Sets *ret, unless it is set already, if a pin has a key of interval, or had one until its release. */
 enum err_code erasure_list_find_copy(struct erasure_list *list, struct key_interval interval,

@@ -366,10 +366,12 @@ static enum err_code expand(struct search *search, const struct key_life *life, 
          version < life->versions + life->count; version++)
         buf_append(&search->revisions, bytes_of(&version->mod.main, sizeof(kv_rev)));
     buf_append(&search->revisions, bytes_of(&life->versions[0].ended, sizeof(kv_rev)));
-    if (has_outside && is_in_paths(search, name))
+    if (has_outside && is_in_paths(search, name)) {
         code = remark_if_outside(search, life);
-    else if (has_outside)
-        erasure_list_cover(&search->list, key_interval_of(search->arena, name));
+    } else if (has_outside) {
+        struct key_interval keys = key_interval_of(search->arena, name);
+        buf_append(&search->list.intervals, bytes_of(&keys, sizeof keys));
+    }
     if (!code && has_outside)
         code = take_lost_links(search, life);
     return code ? code : erasure_list_add_life(&search->list, life);
@@ -396,10 +398,9 @@ static enum err_code take_everything(struct search *search)
     struct key_interval gap = interval_below(search->arena, system);
     const struct key_interval intervals[] = {{.end = gap.first}, {.first = gap.end}};
     enum err_code code = ERR_OK;
-    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++) {
-        erasure_list_cover(&search->list, intervals[i]);
+    buf_append(&search->list.intervals, bytes_of(intervals, sizeof intervals));
+    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++)
         code = take_interval(search, intervals[i], 0);
-    }
     return code;
 }
 
@@ -416,10 +417,9 @@ static enum err_code take_path(struct search *search, struct bytes path)
                                              interval_below(search->arena, path)};
     enum err_code code = take_tree(search, path, 0);
     bool has_history = before != search->list.lives.taken_count || !path.size;
-    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++) {
-        erasure_list_cover(&search->list, intervals[i]);
+    buf_append(&search->list.intervals, bytes_of(intervals, sizeof intervals));
+    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++)
         code = erasure_list_find_copy(&search->list, intervals[i], &has_history);
-    }
     if (code || has_history)
         return code;
     return err_set(search->source.err, ERR_NOT_FOUND, "\"%.*s\" has no history", (int)path.size,

@@ -4,8 +4,9 @@
  * Beside it each member counts the live bytes: keys and values of the newest versions. The rest of the counter
  * is history, which a compaction can free. This count differs between members (pinned.h), so apply never reads it.
  *
- * From LEVEL_HISTORY_SPACE on, the setting limits the *files*: the live bytes without the chunks that are staged for
- * a save. To check that alike on all members, and also for requests that are under way together, they are split:
+ * From LEVEL_HISTORY_SPACE on, the setting limits the *files*: the live bytes without the *spare* ones, which
+ * are chunks that are staged for a save, and overwritten bytes that chunks still keep. To check that alike on all
+ * members, and also for requests that are under way together, the files are split:
  *
  *     files = growth + base
  *
@@ -43,8 +44,8 @@ enum err_code quota_check(const struct quota *quota, uint64_t limit, uint64_t by
 /* Whether the files may grow by bytes, or do not grow. base is that of the entry; uses_reserve is as frees. NO_SPACE. */
 enum err_code quota_check_growth(const struct quota *quota, uint64_t base, uint64_t limit, int64_t bytes,
                                  bool uses_reserve, struct err *err) MUST_USE;
-/* Whether bytes more would fit below ceiling without any history. This member's own view. */
-bool quota_fits_compacted(const struct quota *quota, uint64_t ceiling, uint64_t bytes);
+/* Returns the bytes that would fit below ceiling without any history. This member's own view. */
+uint64_t quota_room(const struct quota *quota, uint64_t ceiling);
 /* Admits an entry of file locks that adds at most bytes. If they do not fit below limit, or is_alarmed is set, all
  * charges until quota_overdraft_end add to the overdraft. NO_SPACE: the overdraft is used up. */
 enum err_code quota_overdraft_begin(struct quota *quota, uint64_t limit, uint64_t bytes, bool is_alarmed,
@@ -55,8 +56,8 @@ void quota_overdraft_end(struct quota *quota);
 void quota_charge(struct quota *quota, int64_t bytes);      /* never below 0: stops there */
 void quota_count_keys(struct quota *quota, int64_t keys);   /* live user keys came or went */
 void quota_count_live(struct quota *quota, int64_t bytes);  /* live bytes came or went */
-/* Counts the change of the live bytes that is equal on all members, and the part of it that is staged chunks. */
-void quota_count_growth(struct quota *quota, int64_t live, int64_t staged);
+/* Counts the change of the live bytes that is equal on all members, and the part of it that is spare. */
+void quota_count_growth(struct quota *quota, int64_t live, int64_t spare);
 /* Returns true if the live bytes are not known: another program wrote the store last. */
 bool quota_lacks_live(const struct quota *quota);
 void quota_set_live(struct quota *quota, uint64_t bytes);

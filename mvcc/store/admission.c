@@ -24,8 +24,8 @@ enum err_code txn_admit(struct txn *txn, uint64_t bytes, bool frees, struct err 
 {
     struct store *store = txn->store;
     enum err_code code = quota_check(txn->quota, history_ceiling(store), bytes, frees, err);
-    txn->fits_compacted = code && history_hinders(store) &&
-                          quota_fits_compacted(txn->quota, history_ceiling(store), bytes);
+    txn->fits_compacted =
+        code && history_hinders(store) && bytes <= quota_room(txn->quota, history_ceiling(store));
     bool ends_wait = code ? bytes <= store->refused_bytes : bytes >= store->refused_bytes;
     if (txn->fits_compacted)
         store->refused_bytes = bytes;

@@ -227,6 +227,24 @@ static enum err_code disown(struct txn *txn, struct bytes key, uint64_t id, int 
     return ERR_OK;
 }
 
+/* Adds to txn->spare_change, with that sign, the pieces of list that other lacks, less the content
+ * of list. One call for each of two versions leaves the change of the overwritten bytes that their
+ * pieces keep. Only a version with its own value row counts, so that links and pins do not. */
+static enum err_code count_overwritten(struct txn *txn, const struct large_list *list,
+                                       const struct large_list *other, int sign,
+                                       struct arena *arena, struct err *err)
+{
+    struct uses uses = uses_changed(list, other, arena);
+    uint64_t bytes = piece_list_hole_bytes(list->list) - piece_list_size(list->list);
+    enum err_code code = ERR_OK;
+    struct head head;
+    for (const struct use *use = uses.items; use < uses.items + uses.count && !code; use++)
+        if (!use->other_end && !(code = piece_head(txn, piece_key(use->id, arena), &head, err)))
+            bytes += head.size;
+    txn->spare_change += sign * (int64_t)bytes;
+    return code;
+}
+
 enum err_code pieces_key_changed(struct txn *txn, struct bytes key, const struct head *old,
                                  const struct head *now, struct err *err)
 {
@@ -248,6 +266,11 @@ enum err_code pieces_key_changed(struct txn *txn, struct bytes key, const struct
     for (size_t i = 0; i < lost.count && !code; i++)
         if (!lost.items[i].other_end)
             code = disown(txn, key, lost.items[i].id, 1, err);
+    before = old && revision_compare(old->place, old->mod) == 0 ? before : (struct large_list){0};
+    after = now && revision_compare(now->place, now->mod) == 0 ? after : (struct large_list){0};
+    if (!code && txn->store->level >= LEVEL_HISTORY_SPACE &&
+        !(code = count_overwritten(txn, &after, &before, 1, &arena, err)))
+        code = count_overwritten(txn, &before, &after, -1, &arena, err);
     arena_release(&arena);
     return code;
 }

@@ -41,7 +41,7 @@ struct txn {
     struct rollout_marks marks;
     uint64_t quota_base;                /* of the entry */
     int64_t live_change;                /* of the live bytes so far, */
-    int64_t staged_change;              /* the part of it that is staged chunks, */
+    int64_t spare_change;               /* the part of it that is spare (mvcc/index/quota.h), */
     int64_t pinned_change;              /* and beside it, that of values which only pins keep */
     struct orphan *orphans;             /* pieces.c */
     struct edit_plan *edit;             /* edit.h; NULL: the chosen path has no edit */

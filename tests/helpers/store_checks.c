@@ -7,6 +7,7 @@
  * and m follow as they are, but for the rows of m that are this member's own.
  */
 #include "mvcc/index/changes.h"
+#include "mvcc/index/large.h"
 #include "mvcc/index/link_rows.h"
 #include "mvcc/index/names.h"
 #include "mvcc/store/lease_rows.h"
@@ -181,7 +182,7 @@ struct totals {
     uint64_t large, owners;             /* versions with a value row, owners counted by value rows */
     uint64_t live_user_keys, live_other; /* with a head row of their own */
     uint64_t heads;
-    uint64_t live_bytes, staged_bytes;
+    uint64_t live_bytes, spare_bytes;
     uint64_t leased, hanging;           /* live versions with a lease, key rows of leases */
 };
 
@@ -220,6 +221,38 @@ static enum err_code erased_check(const struct walker *walker, struct err *err)
                    (int)walker->key.size, (const char *)walker->key.data, (long long)walker->head.mod.main, (long long)floor);
 }
 
+static int by_id(const void *left, const void *right)
+{
+    uint64_t a = ((const struct piece_extent *)left)->id, b = ((const struct piece_extent *)right)->id;
+    return a < b ? -1 : a > b;
+}
+
+/* Adds the bytes that the pieces of the live version at the walker have beside its content. */
+static enum err_code add_overwritten(struct walker *walker, uint64_t *sum, struct err *err)
+{
+    struct arena arena = {0};
+    struct large_list list = {0};
+    struct head piece;
+    uint64_t kept = 0, content = 0;
+    enum err_code code = large_list_read(&walker->view, &walker->head, &arena, &list, err);
+    struct piece_extent *extents =
+        ARENA_NEW_ARRAY(&arena, struct piece_extent, list.list.size / PIECE_EXTENT_SIZE_MIN + 2);
+    size_t count = 1;
+    extents[0] = (struct piece_extent){.id = list.base_id};
+    for (struct piece_cursor cursor = {.list = cursor_of(list.list)}; piece_cursor_next(&cursor, &extents[count]);)
+        count++;
+    qsort(extents, count, sizeof *extents, by_id);
+    for (size_t i = 0; i < count && !code; i++) {
+        content += extents[i].id ? extents[i].size : 0;
+        if (extents[i].id && (!i || extents[i - 1].id != extents[i].id) &&
+            !(code = index_get(&walker->view, piece_key(extents[i].id, &arena), KV_PIN_BASE - 1, NULL, &piece, NULL, err)))
+            kept += piece.size;
+    }
+    *sum += quota_left(kept, content);
+    arena_release(&arena);
+    return code;
+}
+
 static enum err_code version_check(struct walker *walker, struct totals *totals, struct err *err)
 {
     struct bytes value;
@@ -246,11 +279,13 @@ static enum err_code version_check(struct walker *walker, struct totals *totals,
     struct bytes system = BYTES_LITERAL(KV_SYSTEM_PREFIX);
     totals->live_bytes += live_bytes(buf_bytes(&walker->key), &walker->head);
     if (walker->head.lease && piece_is_key(buf_bytes(&walker->key)))
-        totals->staged_bytes += live_bytes(buf_bytes(&walker->key), &walker->head);
+        totals->spare_bytes += live_bytes(buf_bytes(&walker->key), &walker->head);
     totals->live_user_keys += !bytes_starts_with(buf_bytes(&walker->key), system);
     totals->live_other += !names_covers(buf_bytes(&walker->key));
     totals->leased += walker->head.lease != 0;
-    return ERR_OK;
+    bool has_own_list = walker->head.list_size && revision_compare(walker->head.place, walker->head.mod) == 0;
+    return has_own_list && walker->store->level >= LEVEL_HISTORY_SPACE
+               ? add_overwritten(walker, &totals->spare_bytes, err) : ERR_OK;
 }
 
 static enum err_code versions_check(struct walker *walker, struct totals *totals, struct err *err)
@@ -357,10 +392,10 @@ static enum err_code totals_check(struct store *store, const struct totals *tota
     if (!code)
         code = equal("live bytes and their count", totals->live_bytes < used ? totals->live_bytes : used,
                      quota_get_parts(store->quota).live, err);
-    /* Chunks that were staged below LEVEL_HISTORY_SPACE are not counted. */
-    uint64_t staged = quota_get_parts(store->quota).live - quota_get_parts(store->quota).files;
-    if (!code && staged > totals->staged_bytes)
-        code = equal("staged bytes and their count", totals->staged_bytes, staged, err);
+    /* Bytes that became spare below LEVEL_HISTORY_SPACE are not counted. */
+    uint64_t spare = quota_get_parts(store->quota).live - quota_get_parts(store->quota).files;
+    if (!code && spare > totals->spare_bytes)
+        code = equal("spare bytes and their count", totals->spare_bytes, spare, err);
     return code ? code : equal("live keys and their count", totals->live_user_keys, keys, err);
 }
 

@@ -49,9 +49,11 @@ static enum err_code check_space(const struct publish_size *size,
     unsigned level = (unsigned)number_of(report, STATUS_LEVEL, LEVEL_FIRST);
     uint64_t limit = number_of(report, STATUS_QUOTA_LIMIT, UINT64_MAX);
     uint64_t ceiling = quota_ceiling(limit, level), used = number_of(report, STATUS_QUOTA_USED, 0);
-    enum err_code code =
-        check_room(level >= LEVEL_HISTORY_SPACE ? size->growth : size->stored_bytes,
-                   number_of(report, STATUS_QUOTA_AVAILABLE, limit), "quota", err);
+    uint64_t room = number_of(report, STATUS_QUOTA_AVAILABLE, limit);
+    uint64_t files = room ? limit - room : used - number_of(report, STATUS_HISTORY_BYTES, 0);
+    enum err_code code = check_room(size->growth, room, "quota", err);
+    if (!code) /* the upload lies beside the files that it replaces */
+        code = check_room(size->stored_bytes, quota_left(ceiling, files), "quota", err);
     if (code || !number_of(report, STATUS_DISK_TOTAL, 0))
         return code;
     /* Less than SPACE_LOW of free space raises an alarm. An upload of several entries would then be

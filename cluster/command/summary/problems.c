@@ -35,7 +35,8 @@ static void advise_on_quota(struct summary *summary)
         summary_add_remedy(summary, "Raise the quota, or delete keys and then their history:",
                            "compact REVISION", NULL);
     else
-        summary_add_remedy(summary, "Delete files, or raise the quota:", QUOTA_COMMAND, NULL);
+        summary_add_remedy(summary, "Delete files or pins, or raise the quota:", QUOTA_COMMAND,
+                           NULL);
 }
 
 /* Handles a field as its row in the table says. */
@@ -66,10 +67,9 @@ static void add_field(struct summary *summary, const struct status_field *field)
             summary, "Free space on that disk, or delete older history:", "compact TIME", NULL);
         break;
     case STATUS_PROBLEM_QUOTA_FULL:
-        summary_add_problem(
-            summary, SEVERITY_ERROR,
-            "The quota is full, so saves are refused if they add to the files. A "
-            "mistaken copy can be removed, and then erased with \"concordfs erase\".");
+        summary_add_problem(summary, SEVERITY_ERROR,
+                            "The quota is full, so saves are refused if they add data. A mistaken "
+                            "copy can be removed, and then erased with \"concordfs erase\".");
         advise_on_quota(summary);
         break;
     case STATUS_PROBLEM_CLIENT_ALARM:
@@ -89,10 +89,9 @@ static void add_field(struct summary *summary, const struct status_field *field)
         summary_repeat_remedy(summary, "", "verify");
         break;
     case STATUS_PROBLEM_HISTORY_QUOTA:
-        if (status_report_number(summary->status, STATUS_QUOTA_USED) <=
+        if (2 * status_report_number(summary->status, STATUS_QUOTA_USED) <=
             quota_ceiling(status_report_number(summary->status, STATUS_QUOTA_LIMIT),
-                          (unsigned)status_report_number(summary->status, STATUS_LEVEL)) /
-                2)
+                          (unsigned)status_report_number(summary->status, STATUS_LEVEL)))
             break;
         summary_add_problem(summary, SEVERITY_WARNING,
                             "History is deleted early, because of the quota.");

@@ -336,6 +336,20 @@ static void edits_that_fill_holes_stop_at_the_quota(void **state)
     assert_ok(edit_start(tree, "/a", PAGE));
 }
 
+static void overwritten_bytes_do_not_count_among_the_files(void **state)
+{
+    struct tree *tree = *state;
+    assert_ok(put_list(tree, "/a", stage(tree, SIZE), 0));
+    assert_ok(move(tree, "/a", "/link", true));
+    uint64_t files = usage(tree).files;
+    assert_ok(edit_start(tree, "/a", SIZE / 2));
+    assert_in_range(usage(tree).files, files, files + 200);
+    assert_true(usage(tree).live > files + SIZE / 2);
+    assert_ok(apply_op(tree, delete_op("/a", "")));
+    assert_ok(apply_op(tree, delete_op("/link", "")));
+    assert_int_equal(usage(tree).files, usage(tree).live);
+}
+
 static void a_link_counts_with_its_name(void **state)
 {
     struct tree *tree = *state;
@@ -810,6 +824,7 @@ int main(void)
         QUOTA_TEST(txns_stop_at_the_quota),
         QUOTA_TEST(chunks_count_when_a_file_uses_them),
         QUOTA_TEST(edits_that_fill_holes_stop_at_the_quota),
+        QUOTA_TEST(overwritten_bytes_do_not_count_among_the_files),
         QUOTA_TEST(a_link_counts_with_its_name),
         QUOTA_TEST(folders_stop_after_the_reserve),
         QUOTA_TEST(a_publish_stops_at_the_quota),
