@@ -91,6 +91,7 @@ struct status_row {
     X(QUOTA_USED,      "quota_used",       NUMBER, INFO,    .has_no_line = true)                   \
     X(QUOTA_LIMIT,     "quota_limit",      NUMBER, INFO,    .has_no_line = true)                   \
     X(QUOTA_AVAILABLE, "quota_available",  NUMBER, INFO,    .has_no_line = true)                   \
+    X(QUOTA_LIVE,      "quota_live",       NUMBER, INFO,    .has_no_line = true)                   \
     X(HISTORY_BYTES,   "history_bytes",    NUMBER, INFO)                                           \
     X(MAX_FILE_SIZE,   "max_file_size",    NUMBER, INFO)                                           \
     X(RENAME_KEYS,     "rename_keys",      NUMBER, INFO,    .has_no_line = true)                   \

@@ -147,7 +147,7 @@ static void status(struct rpc_call *call, struct bytes message)
     response.version = response.storageversion = (char *)API_VERSION;
     /* etcdctl divides by the size */
     response.dbsize = status.quota_used ? (int64_t)status.quota_used : 1;
-    response.dbsizeinuse = status.quota_used ? (int64_t)status.quota_live : 1;
+    response.dbsizeinuse = status.quota_used ? (int64_t)status.quota_files : 1;
     response.dbsizequota = (int64_t)status.quota_limit;
     response.leader = status.leader_id;
     response.raftindex = status.raft_index;

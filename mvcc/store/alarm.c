@@ -67,7 +67,9 @@ enum err_code alarm_apply_client(struct store *store, const struct kv_alarm *ala
 
 void alarm_publish(struct store *store)
 {
-    store->is_quota_full = quota_is_full(config_current(store->config)->quota_limit, quota_get_parts(store->quota).files);
+    struct quota_parts parts = quota_get_parts(store->quota);
+    store->is_quota_full = quota_is_full(config_current(store->config)->quota_limit, parts.files) ||
+                           quota_is_full(history_ceiling(store), parts.live);
     store->alarm = store->is_alarmed;
     if (!store->alarms.count && !store->alarm_count)
         return;

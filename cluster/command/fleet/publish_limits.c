@@ -4,7 +4,6 @@
 
 #include "cluster/command/fleet/publish_upload.h"
 #include "mvcc/history/plan.h"
-#include "proto/level.h"
 #include "proto/quota_room.h"
 
 static uint64_t number_of(const struct status_report *report, enum status_key key, uint64_t unknown)
@@ -46,14 +45,14 @@ static enum err_code check_room(uint64_t needed, uint64_t room, const char *plac
 static enum err_code check_space(const struct publish_size *size,
                                  const struct status_report *report, struct err *err)
 {
-    unsigned level = (unsigned)number_of(report, STATUS_LEVEL, LEVEL_FIRST);
+    unsigned level = (unsigned)number_of(report, STATUS_LEVEL, 0);
     uint64_t limit = number_of(report, STATUS_QUOTA_LIMIT, UINT64_MAX);
     uint64_t ceiling = quota_ceiling(limit, level), used = number_of(report, STATUS_QUOTA_USED, 0);
     uint64_t room = number_of(report, STATUS_QUOTA_AVAILABLE, limit);
-    uint64_t files = room ? limit - room : used - number_of(report, STATUS_HISTORY_BYTES, 0);
+    uint64_t live = number_of(report, STATUS_QUOTA_LIVE, limit - room);
     enum err_code code = check_room(size->growth, room, "quota", err);
     if (!code) /* the upload lies beside the files that it replaces */
-        code = check_room(size->stored_bytes, quota_left(ceiling, files), "quota", err);
+        code = check_room(size->stored_bytes, quota_left(ceiling, live), "quota", err);
     if (code || !number_of(report, STATUS_DISK_TOTAL, 0))
         return code;
     /* Less than SPACE_LOW of free space raises an alarm. An upload of several entries would then be
