@@ -130,9 +130,10 @@ enum err_code txn_admit_path(struct txn *txn, const struct txn_path *path,
 /* ---- restores, undos, publishes and pins ---- */
 
 /* Adds the content that step writes to *sum, and to *counted the part of it that is among the files
- * already: the chunks that a current file or a pin has. */
-static enum err_code add_content(struct txn *txn, const struct plan_step *step, int64_t *sum,
-                                 int64_t *counted, struct err *err)
+ * already: what a pin has, a value row that a new pin shares with its file, and live chunks. */
+static enum err_code add_content(struct txn *txn, const struct history_change *change,
+                                 const struct plan_step *step, int64_t *sum, int64_t *counted,
+                                 struct err *err)
 {
     const struct head *value = &step->pair.after.value;
     struct bytes list = value->list_size ? step->data : BYTES_EMPTY;
@@ -142,6 +143,13 @@ static enum err_code add_content(struct txn *txn, const struct plan_step *step, 
                              ? large_list(&txn->view, value, &txn->arena, &list, err)
                              : ERR_OK;
     *sum += (int64_t)(value->size - piece_list_hole_bytes(list));
+    bool is_row = !value->is_inline && !value->list_size, is_shared = kv_is_pin(change->revision);
+    if (is_row && !is_shared && change->action == HISTORY_PIN) {
+        code = txn_head(txn, step->pair.key, &head, err);
+        is_shared = !code && revision_compare(head.place, value->place) == 0;
+        code = code == ERR_NOT_FOUND ? ERR_OK : code;
+    }
+    *counted += is_row && is_shared ? (int64_t)value->size : 0;
     for (struct piece_cursor cursor = {.list = cursor_of(list)};
          !code && piece_cursor_next(&cursor, &extent);) {
         code = txn_head(txn, piece_key(extent.id, &txn->arena), &head, err);
@@ -156,20 +164,6 @@ static int64_t name_bytes(struct bytes key, const struct tree_side *side)
 {
     return (int64_t)(side->has_value * key.size +
                      side->has_record * (sizeof KV_META_PREFIX + key.size + side->record.size));
-}
-
-/* Finds out whether the value row that step refers to counts among the files already, and will not
- * count twice: it is that of a pin, or a new pin shares it with the current file. */
-static enum err_code test_shared(struct txn *txn, const struct history_change *change,
-                                 const struct tree_pair *pair, bool *ret, struct err *err)
-{
-    struct head now;
-    *ret = kv_is_pin(change->revision);
-    if (*ret || change->action != HISTORY_PIN)
-        return ERR_OK;
-    enum err_code code = txn_head(txn, pair->key, &now, err);
-    *ret = !code && revision_compare(now.place, pair->after.value.place) == 0;
-    return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
 static enum err_code add_step(struct txn *txn, const struct history_change *change,
@@ -187,12 +181,8 @@ static enum err_code add_step(struct txn *txn, const struct history_change *chan
                         &replaced, err);
     bool is_further_link =
         step->joins_file || (step->link_count > 1 && !bytes_equal(step->first_link, key));
-    bool writes = after->has_value && !is_further_link, is_shared = false;
-    if (!code && writes && !after->value.is_inline && !after->value.list_size)
-        code = test_shared(txn, change, &step->pair, &is_shared, err);
-    counted = is_shared ? (int64_t)after->value.size : 0;
-    if (!code && writes)
-        code = add_content(txn, step, sum, &counted, err);
+    if (!code && after->has_value && !is_further_link)
+        code = add_content(txn, change, step, sum, &counted, err);
     /* What is counted already may be the very bytes that are replaced. */
     *sum += replaced < -counted ? replaced : -counted;
     return code;

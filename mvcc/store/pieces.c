@@ -227,21 +227,31 @@ static enum err_code disown(struct txn *txn, struct bytes key, uint64_t id, int 
     return ERR_OK;
 }
 
-/* Adds to txn->spare_change, with that sign, the pieces of list that other lacks, less the content
- * of list. One call for each of two versions leaves the change of the overwritten bytes that their
- * pieces keep. Only a version with its own value row counts, so that links and pins do not. */
-static enum err_code count_overwritten(struct txn *txn, const struct large_list *list,
-                                       const struct large_list *other, int sign,
+/* Counts the bytes that the pieces of lists[1] have beside its content, in place of those of
+ * lists[0]. Only the pieces of changed extents can differ. */
+static enum err_code count_overwritten(struct txn *txn, const struct large_list lists[2],
                                        struct arena *arena, struct err *err)
 {
-    struct uses uses = uses_changed(list, other, arena);
-    uint64_t bytes = piece_list_hole_bytes(list->list) - piece_list_size(list->list);
+    struct uses lost = uses_changed(&lists[0], &lists[1], arena);
+    struct uses gained = uses_changed(&lists[1], &lists[0], arena);
+    size_t count = lost.count + gained.count;
+    struct uses uses = {ARENA_NEW_ARRAY(arena, struct use, count + 1), count};
+    for (size_t i = 0; i < count; i++)
+        uses.items[i].id = i < lost.count ? lost.items[i].id : gained.items[i - lost.count].id;
+    uses_sort(&uses);
     enum err_code code = ERR_OK;
-    struct head head;
-    for (const struct use *use = uses.items; use < uses.items + uses.count && !code; use++)
-        if (!use->other_end && !(code = piece_head(txn, piece_key(use->id, arena), &head, err)))
-            bytes += head.size;
-    txn->spare_change += sign * (int64_t)bytes;
+    for (int side = 0; side < 2; side++) {
+        struct piece_cursor cursor = {.list = cursor_of(lists[side].list)};
+        struct use *use, key = {0};
+        struct head head;
+        for (struct piece_extent extent; piece_cursor_next(&cursor, &extent);)
+            if ((key.id = extent.id) &&
+                (use = bsearch(&key, uses.items, uses.count, sizeof key, by_id)))
+                use->end += extent.size; /* here: the sum of the used bytes */
+        for (use = uses.items; use < uses.items + uses.count && !code; use++->end = 0)
+            if (use->end && !(code = piece_head(txn, piece_key(use->id, arena), &head, err)))
+                txn->spare_change += (side ? 1 : -1) * (int64_t)quota_left(head.size, use->end);
+    }
     return code;
 }
 
@@ -266,11 +276,11 @@ enum err_code pieces_key_changed(struct txn *txn, struct bytes key, const struct
     for (size_t i = 0; i < lost.count && !code; i++)
         if (!lost.items[i].other_end)
             code = disown(txn, key, lost.items[i].id, 1, err);
+    /* Only a version with its own value row counts, so that links and pins do not count again. */
     before = old && revision_compare(old->place, old->mod) == 0 ? before : (struct large_list){0};
     after = now && revision_compare(now->place, now->mod) == 0 ? after : (struct large_list){0};
-    if (!code && txn->store->level >= LEVEL_HISTORY_SPACE &&
-        !(code = count_overwritten(txn, &after, &before, 1, &arena, err)))
-        code = count_overwritten(txn, &before, &after, -1, &arena, err);
+    if (!code && txn->store->level >= LEVEL_HISTORY_SPACE)
+        code = count_overwritten(txn, (struct large_list[]){before, after}, &arena, err);
     arena_release(&arena);
     return code;
 }

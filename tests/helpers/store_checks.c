@@ -231,24 +231,22 @@ static int by_id(const void *left, const void *right)
 static enum err_code add_overwritten(struct walker *walker, uint64_t *sum, struct err *err)
 {
     struct arena arena = {0};
-    struct large_list list = {0};
+    struct bytes list = BYTES_EMPTY;
     struct head piece;
-    uint64_t kept = 0, content = 0;
-    enum err_code code = large_list_read(&walker->view, &walker->head, &arena, &list, err);
-    struct piece_extent *extents =
-        ARENA_NEW_ARRAY(&arena, struct piece_extent, list.list.size / PIECE_EXTENT_SIZE_MIN + 2);
-    size_t count = 1;
-    extents[0] = (struct piece_extent){.id = list.base_id};
-    for (struct piece_cursor cursor = {.list = cursor_of(list.list)}; piece_cursor_next(&cursor, &extents[count]);)
+    enum err_code code = large_list(&walker->view, &walker->head, &arena, &list, err);
+    struct piece_extent *extents = ARENA_NEW_ARRAY(&arena, struct piece_extent, list.size / PIECE_EXTENT_SIZE_MIN + 2);
+    struct piece_cursor cursor = {.list = cursor_of(list)};
+    size_t count = 0;
+    while (piece_cursor_next(&cursor, &extents[count]))
         count++;
     qsort(extents, count, sizeof *extents, by_id);
-    for (size_t i = 0; i < count && !code; i++) {
-        content += extents[i].id ? extents[i].size : 0;
-        if (extents[i].id && (!i || extents[i - 1].id != extents[i].id) &&
-            !(code = index_get(&walker->view, piece_key(extents[i].id, &arena), KV_PIN_BASE - 1, NULL, &piece, NULL, err)))
-            kept += piece.size;
+    for (size_t i = 0; i < count && !code;) {
+        uint64_t id = extents[i].id, used = 0;
+        for (; i < count && extents[i].id == id; i++)
+            used += extents[i].size;
+        if (id && !(code = index_get(&walker->view, piece_key(id, &arena), KV_PIN_BASE - 1, NULL, &piece, NULL, err)))
+            *sum += quota_left(piece.size, used);
     }
-    *sum += quota_left(kept, content);
     arena_release(&arena);
     return code;
 }
@@ -284,8 +282,8 @@ static enum err_code version_check(struct walker *walker, struct totals *totals,
     totals->live_other += !names_covers(buf_bytes(&walker->key));
     totals->leased += walker->head.lease != 0;
     bool has_own_list = walker->head.list_size && revision_compare(walker->head.place, walker->head.mod) == 0;
-    return has_own_list && walker->store->level >= LEVEL_HISTORY_SPACE
-               ? add_overwritten(walker, &totals->spare_bytes, err) : ERR_OK;
+    struct quota_parts parts = quota_get_parts(walker->store->quota);
+    return has_own_list && parts.files < parts.live ? add_overwritten(walker, &totals->spare_bytes, err) : ERR_OK;
 }
 
 static enum err_code versions_check(struct walker *walker, struct totals *totals, struct err *err)

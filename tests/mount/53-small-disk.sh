@@ -2,7 +2,7 @@
 # A disk that is smaller than twice the quota: the oldest history gives way, and writes go on.
 # shellcheck disable=SC2317 source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh"
-trap 'status=$?; "$program" umount "$mnt" 2>/dev/null; umount -l "$data" 2>/dev/null; clean_up "$status"' EXIT
+trap 'status=$?; set +e; "$program" umount "$mnt" 2>/dev/null; umount -l "$data" 2>/dev/null; clean_up "$status"' EXIT
 
 mkdir -p "$data"
 mount -t tmpfs -o size=520m,mode=700 tmpfs "$data" || skip "no tmpfs can be mounted"
