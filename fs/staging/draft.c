@@ -124,6 +124,19 @@ static enum err_code move_to_disk(struct draft *draft, size_t size)
     return ERR_OK;
 }
 
+/* The share of the disk shrinks with its free space, also while a chunk is half written. */
+static enum err_code move_to_memory(struct draft *draft, size_t size)
+{
+    if (!share_take_memory(draft->share, size))
+        return ERR_NO_SPACE;
+    share_give(draft->share, 0, draft->capacity);
+    set_capacity(draft, size);
+    memcpy(draft->memory, spill_data(draft->spill, draft->slot), draft->end);
+    spill_give(draft->spill, draft->slot);
+    draft->spill = NULL;
+    return ERR_OK;
+}
+
 static enum err_code reserve(struct draft *draft, size_t size)
 {
     size_t blocks = (size + DISK_STEP - 1) / DISK_STEP * DISK_STEP;
@@ -132,7 +145,7 @@ static enum err_code reserve(struct draft *draft, size_t size)
     if (!draft->spill)
         return grow_in_memory(draft, size) ? ERR_OK : move_to_disk(draft, blocks);
     if (size > SPILL_SLOT_SIZE || !share_take_disk(draft->share, blocks - draft->capacity))
-        return ERR_NO_SPACE;
+        return move_to_memory(draft, size);
     draft->capacity = blocks;
     return ERR_OK;
 }

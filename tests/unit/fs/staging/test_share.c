@@ -318,12 +318,46 @@ static void test_limit_on_the_disk(void **state)
     test_folder_remove(folder);
 }
 
+/* A chunk begins on the disk. Then the disk has no more space for it, but the memory has. */
+static void test_chunk_returns_to_memory(void **state)
+{
+    struct sim_mount *mount = *state;
+    char *folder = test_folder_new(), *half = text_of(STAGED_KEPT_BYTES, 'x');
+    sim_mount_restart(mount, folder);
+    struct shares *shares = shares_of(mount);
+    struct share *others = share_of(shares, 1), *share = share_of(shares, 2);
+    struct draft *draft = draft_new(share);
+    shares->memory = others->memory = STAGED_MEMORY_MAX;
+    assert_ok(draft_write(draft, 0, bytes_of_text(half)));
+    assert_ok(draft_write(draft, STAGED_KEPT_BYTES, BYTES_LITERAL("y")));
+    assert_true(share->disk > 0);
+    shares->disk += others->disk = SPILL_BYTES_MAX;
+    assert_err(draft_write(draft, STAGED_KEPT_BYTES + 1, bytes_of_text(half)), NO_SPACE);
+    share_give(others, others->memory, 0);
+    assert_ok(draft_write(draft, STAGED_KEPT_BYTES + 1, bytes_of_text(half)));
+    assert_int_equal(share->disk, 0);
+    char *whole = mem_xformat("%sy%s", half, half);
+    assert_true(bytes_equal(draft_bytes(draft), bytes_of_text(whole)));
+    draft_free(draft);
+    share_give(others, 0, others->disk);
+    share_unref(others);
+    share_unref(share);
+    free(whole);
+    free(half);
+    sim_mount_restart(mount, folder);
+    test_folder_remove(folder);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_MOUNT(test_leaves_room),     WITH_MOUNT(test_small_files_fit),
-        WITH_MOUNT(test_large_ones_wait), WITH_MOUNT(test_goes_on_after_a_save),
-        WITH_MOUNT(test_counters),        WITH_MOUNT(test_limit_on_the_disk),
+        WITH_MOUNT(test_leaves_room),
+        WITH_MOUNT(test_small_files_fit),
+        WITH_MOUNT(test_large_ones_wait),
+        WITH_MOUNT(test_goes_on_after_a_save),
+        WITH_MOUNT(test_counters),
+        WITH_MOUNT(test_limit_on_the_disk),
+        WITH_MOUNT(test_chunk_returns_to_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
