@@ -7,6 +7,7 @@
 #include "proto/pieces.h"
 
 #define AGAIN_MS 10
+#define PACE_MS 20
 
 /* One transaction in flight, which puts chunks or deletes abandoned ones. */
 struct shipment {
@@ -154,13 +155,25 @@ static void ship(struct uploads *uploads, void (*load)(struct shipment *shipment
     task_submit(&shipment->task, on_shipped);
 }
 
+/* Returns true if chunks may be sent now. A tight disk gets one txn every PACE_MS, so that the
+ * deletion of history keeps up. On a low disk, accepted saves must finish before the alarm. */
+static bool takes_turn(struct uploads *uploads)
+{
+    const struct kv_status *status = fs_status(uploads->fs);
+    bool is_tight = status->disk_total && status->disk_free < 2 * SPACE_LOW && !status->is_disk_low;
+    bool waits = is_tight && !list_is_empty(&uploads->again.link);
+    if (is_tight && !waits)
+        fs_timer_set(uploads->fs, &uploads->again, PACE_MS);
+    return !waits;
+}
+
 static void send_all(struct uploads *uploads)
 {
     uint32_t txns_max = UPLOAD_TXNS_MAX * (fs_status(uploads->fs)->alone ? 2 : 1);
     while (uploads->txn_count < txns_max && uploads->abandoned.size && !uploads->fs->stopping)
         ship(uploads, load_deletes);
     while (uploads->txn_count < txns_max && !list_is_empty(&uploads->queue) &&
-           mount_lease_want(&uploads->lease))
+           mount_lease_want(&uploads->lease) && takes_turn(uploads))
         ship(uploads, load_puts);
 }
 

@@ -5,19 +5,23 @@
 trap 'status=$?; set +e; "$program" umount "$mnt" 2>/dev/null; umount -l "$data" 2>/dev/null; clean_up "$status"' EXIT
 
 mkdir -p "$data"
-mount -t tmpfs -o size=520m,mode=700 tmpfs "$data" || skip "no tmpfs can be mounted"
+mount -t tmpfs -o size=1000m,mode=700 tmpfs "$data" || skip "no tmpfs can be mounted"
 start_mount
-"$program" config set quota 400M --force --data "$mnt" >/dev/null
+"$program" config set quota 510M --force --data "$mnt" >/dev/null
 echo first >"$mnt/conf"
 first=$(revision)
 echo second >"$mnt/conf"
 
-# Nobody frees space. A writer that is faster than the deletion is refused until that has caught up.
-saves() { { echo "$1" && cat "$work/content"; } >"$work/version" && cp "$work/version" "$mnt/file"; }
-head -c 2M /dev/urandom >"$work/content"
-for i in $(seq 300); do
-    until_true "save $i" saves "$i" || break
+# Nobody frees space. A busy host can delay the deletion, so each save may be tried twice.
+saves() { cp "$1" "$2" 2>/dev/null || { sleep 7 && cp "$1" "$2"; }; }
+head -c 4M /dev/urandom >"$work/version"
+for i in $(seq 180); do
+    echo "$i" 1<>"$work/version"
+    silent "save $i" saves "$work/version" "$mnt/file"
 done
+head -c 400M /dev/urandom >"$work/large"
+silent "a file that is larger than the free disk space" saves "$work/large" "$mnt/large"
+silent "its content" cmp "$work/large" "$mnt/large"
 silent "the last version" cmp "$work/version" "$mnt/file"
 is "the other file" "$(cat "$mnt/conf")" second
 silent "the reason" grep -q '^history: .*shortened: disk nearly full' "$mnt/.fs/status"

@@ -2,6 +2,7 @@
 
 #include "cluster/member/history/retention.h"
 #include "cluster/member/storage/space.h"
+#include "proto/quota_room.h"
 
 static bool is_about(uint64_t bytes, uint64_t other)
 {
@@ -33,6 +34,7 @@ static void begin_if_wanted(struct disk_round *round, const struct shortage *sho
         *round = (struct disk_round){
             .state = DISK_ROUND_DELETING,
             .history_bytes = bytes,
+            .used = history->used,
             .wanted = wanted,
             .revision = history->revision,
             .pause_ns = pause_ns < DISK_ROUND_PAUSE_MAX_NS ? pause_ns : DISK_ROUND_PAUSE_MAX_NS};
@@ -49,8 +51,10 @@ uint64_t disk_round_step(struct disk_round *round, const struct shortage *shorta
         return 0;
     /* What the round has freed may not be on the disks yet, so it still counts as history. */
     bool is_wanted = shortage_wanted(shortage, round->history_bytes) > 0;
-    uint64_t bytes = retention_history_bytes(history), kept = round->history_bytes - round->wanted;
-    uint64_t above = is_wanted && bytes > kept ? bytes - kept : 0;
+    uint64_t kept = round->history_bytes - round->wanted;
+    uint64_t total = quota_left(round->used, round->wanted + SPACE_PLENTY);
+    uint64_t most = min_u64(history->live + kept, total > history->limit ? total : history->limit);
+    uint64_t above = is_wanted ? quota_left(history->used, most) : 0;
     /* Deleting ends when enough is freed, or when all history from before the round is gone. */
     if (round->state == DISK_ROUND_DELETING && (!above || history->floor >= round->revision)) {
         round->state = DISK_ROUND_WAITING;

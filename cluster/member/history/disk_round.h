@@ -11,7 +11,8 @@
  *           then want as much as before, the round has not helped, and each further pause is four
  *           times as long.
  *
- * No I/O and no clock.
+ * History beyond the first quota gives way more readily, so that large saves go on: a round frees
+ * SPACE_PLENTY more of it, and lets growing files displace it. No I/O and no clock.
  */
 #ifndef CLUSTER_DISK_ROUND_H
 #define CLUSTER_DISK_ROUND_H
@@ -25,7 +26,7 @@
 /* All zeros: idle. */
 struct disk_round {
     enum { DISK_ROUND_IDLE, DISK_ROUND_DELETING, DISK_ROUND_WAITING } state;
-    uint64_t history_bytes, wanted; /* these three: when it began */
+    uint64_t history_bytes, used, wanted; /* these four: when it began */
     kv_rev revision;
     int64_t wanted_ns; /* in IDLE: since when; 0: it is not */
     int64_t ended_ns;  /* of DELETING */

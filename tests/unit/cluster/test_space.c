@@ -159,7 +159,8 @@ static void rounds_that_free_nothing_become_rare(void **state)
 {
     struct fixture *fixture = *state;
     struct disk_round round = {0};
-    struct store_history history = {.revision = 1000, .used = 10000 * MIB64};
+    struct store_history history = {
+        .revision = 1000, .used = 10000 * MIB64, .limit = 10000 * MIB64};
     int64_t began_s[8];
     size_t count = 0;
     leave(fixture, SPACE_LOW - 4 * MIB, 6);
@@ -179,6 +180,32 @@ static void rounds_that_free_nothing_become_rare(void **state)
     assert_memory_equal(began_s, ((int64_t[]){0, 5, 25, 105, 425}), 5 * sizeof(int64_t));
     leave(fixture, 0, 2); /* another need is met at once */
     assert_true(disk_round_step(&round, &fixture->node->shortage, &history, 500 * NS_PER_S) > 0);
+}
+
+/* Returns what a round asks for after it has met its first need, and the files have grown by 50
+ * MiB. Files and history take 1,000 MiB at first. */
+static uint64_t displaced_by_files(struct fixture *fixture, uint64_t quota_mib, uint64_t first_mib)
+{
+    const struct shortage *shortage = &fixture->node->shortage;
+    struct disk_round round = {0};
+    struct store_history history = {
+        .revision = 1000, .used = 1000 * MIB64, .limit = quota_mib * MIB64};
+    assert_int_equal(disk_round_step(&round, shortage, &history, NS_PER_S), first_mib * MIB64);
+    history.used -= first_mib * MIB64;
+    assert_int_equal(disk_round_step(&round, shortage, &history, NS_PER_S), 0);
+    history.used += 50 * MIB64;
+    history.live += 50 * MIB64;
+    return disk_round_step(&round, shortage, &history, 2 * NS_PER_S) / MIB64;
+}
+
+static void files_displace_only_history_beyond_the_quota(void **state)
+{
+    struct fixture *fixture = *state;
+    leave(fixture, SPACE_ENOUGH - 4 * MIB, 6);
+    assert_int_equal(displaced_by_files(fixture, 500, 20 + SPACE_PLENTY / MIB), 50);
+    assert_int_equal(displaced_by_files(fixture, 900, 100), 50);
+    assert_int_equal(displaced_by_files(fixture, 1000, 20), 30);
+    assert_int_equal(displaced_by_files(fixture, 2000, 20), 0);
 }
 
 /* ---- inodes ---- */
@@ -297,6 +324,7 @@ int main(void)
         MEMBER(deleted_files_are_freed_at_once),
         MEMBER(a_disk_that_is_tight_for_a_moment_gets_no_history),
         MEMBER(rounds_that_free_nothing_become_rare),
+        MEMBER(files_displace_only_history_beyond_the_quota),
         MEMBER(a_disk_without_inodes_is_low),
         MEMBER(a_stalled_backup_is_named_and_ends),
         MEMBER(a_full_disk_ends_a_stalled_backup_and_no_slow_one),
