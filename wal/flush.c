@@ -14,12 +14,10 @@ struct wal_flush_job {
     struct disk *disk;
     const char *folder;
     struct batch *batch;
-    uint64_t (*now_ns)(void);
     struct disk_file *first;            /* the log's own; closed by wal_flush_end when left behind */
     struct disk_file *file;             /* written to last */
     size_t done;                        /* pieces that are durable */
     bool lacks_room;
-    uint64_t elapsed_ns;
     enum err_code code;
     struct err err;
 };
@@ -32,7 +30,7 @@ struct wal_flush_job *wal_flush_begin(struct wal *wal)
         return NULL;
     struct wal_flush_job *job = mem_xzalloc(sizeof *job);
     *job = (struct wal_flush_job){.disk = wal->disk, .folder = wal->folder, .batch = batch,
-                                  .now_ns = wal->now_ns, .first = wal->file, .file = wal->file};
+                                  .first = wal->file, .file = wal->file};
     wal->flush = job;
     wal->active = !wal->active;
     CHECK(wal->batches[wal->active].piece_count == 0);
@@ -79,7 +77,6 @@ bool wal_flush_lacks_room(const struct wal_flush_job *job) { return job->lacks_r
 
 void wal_flush_run(struct wal_flush_job *job)
 {
-    uint64_t start = job->now_ns ? job->now_ns() : 0;
     CHECK(!job->code || job->lacks_room);
     job->done += job->lacks_room && MUTANT(REFUSED_FLUSH_SKIPPED);
     job->code = ERR_OK;
@@ -88,7 +85,6 @@ void wal_flush_run(struct wal_flush_job *job)
         job->code = run_piece(job, &job->batch->pieces[job->done]);
         job->done += !job->code;
     }
-    job->elapsed_ns = job->now_ns ? job->now_ns() - start : 0;
 }
 
 static void clear_batch(struct batch *batch)
@@ -108,7 +104,6 @@ static void note_flushed(struct wal *wal, const struct wal_flush_job *job)
         wal->durable_mark = batch->mark_index;
     wal->stats.flush_count++;
     wal->stats.flushed_bytes += batch->bytes.size;
-    wal->stats.flush_last_ns = job->elapsed_ns;
 }
 
 /* The file written to last becomes the log's. */

@@ -54,7 +54,7 @@ struct wal_options {
     struct wal_identity identity;
     bool create;                /* begin a new log where there is none. A member that had a log
                                    before must not: it forgot what it promised */
-    uint64_t (*now_ns)(void);   /* for stats.flush_last_ns and struct zeroing, called where jobs run; may be NULL */
+    uint64_t (*now_ns)(void);   /* for struct zeroing, called where jobs run; may be NULL */
     struct trace *trace;        /* may be NULL; called on the owner's thread */
 };
 
@@ -208,7 +208,6 @@ enum wal_erase_state wal_erase_step(struct wal *wal, raft_index *ret_index);
 struct wal_stats {
     uint64_t flush_count;
     uint64_t flushed_bytes;         /* framing included */
-    uint64_t flush_last_ns;         /* writing and syncing of the last flush; 0 without now_ns */
     uint64_t segment_first, segment_last;
     uint64_t segment_count;         /* those released and not yet reused included */
     uint64_t spare_count;           /* ready; none for long means a full disk */

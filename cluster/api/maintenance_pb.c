@@ -5,7 +5,6 @@
 
 #include "cluster/api/membership_call.h"
 #include "cluster/api/services.h"
-#include "proto/message_pb.h"
 #include "proto/schema/api.pb-c.h"
 
 /* ---- alarms ---- */

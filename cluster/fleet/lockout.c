@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "cluster/rpc/metrics_text.h"
-#include "proto/base/mem.h"
 
 void lockout_add_refusal(struct fleet_txn *txn, const struct fleet_host *host, kv_rev mod_revision)
 {

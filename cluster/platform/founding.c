@@ -11,7 +11,6 @@
 #include "cluster/platform/foreign.h"
 #include "cluster/platform/path.h"
 #include "cluster/platform/textfile.h"
-#include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 
 #define FSTAB "/etc/fstab"

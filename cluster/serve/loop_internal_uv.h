@@ -45,7 +45,7 @@ struct member {
     struct member_mount_calls mount; /* zeros: nothing is mounted */
     void (*asked_to_stop)(void *context);
     void *asked_context;
-    bool stopping, socket_closed, node_told_to_stop;
+    bool stopping, socket_closed;
     bool net_closed, has_resigned;
 };
 

@@ -6,7 +6,6 @@
 
 #include "cluster/net/algorithm.h"
 #include "cluster/platform/textfile.h"
-#include "proto/base/list.h"
 
 #define FORMAT "concordfs key\nsecret %64[0-9a-f]\n%7s"
 #define ENTRY_START "\nlasting "

@@ -19,7 +19,6 @@
 #include "fs/program/mountpoint.h"
 #include "fs/program/shown_owner.h"
 #include "proto/base/mem.h"
-#include "proto/status.h"
 
 struct backup_mount {
     struct mount mount;

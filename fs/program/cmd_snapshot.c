@@ -10,7 +10,6 @@
 #include "cluster/membership/member_key.h"
 #include "cluster/serve/restoring.h"
 #include "fs/program/backup_mount.h"
-#include "fs/program/cmd_mount.h"
 #include "proto/base/limits.h"
 #include "proto/base/readable.h"
 

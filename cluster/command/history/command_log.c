@@ -443,7 +443,6 @@ static enum err_code read_entry(struct command_log *log, struct gathered *comman
         .revisions = revisions_ascending(buf_bytes(&command->revisions), &log->changes.arena),
         .revision_count = count,
         .moves = command->effect.all_moves,
-        .first_time = command->earliest.time,
         .is_partial = command->is_partial};
     log->entry.net.expected = read_ahead_rest(&log->ahead, &log->entry.net.expected_count);
     log->entry.net.changes = log->changes.items;

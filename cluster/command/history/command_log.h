@@ -42,7 +42,6 @@ struct command_entry {
     const kv_rev *revisions;         /* those that changed a scope, ascending */
     size_t revision_count;           /* at least 1 */
     const struct effect_move *moves; /* the renames of these revisions, ascending */
-    kv_time first_time;
     /* The process wrote without a pause for longer than an entry may be, so it has further ones. */
     bool is_partial;
 };

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <sys/sysmacros.h>
 
-#include "cluster/command/terminal.h"
 #include "proto/layout.h"
 #include "proto/rollout.h"
 #include "proto/xattr.h"

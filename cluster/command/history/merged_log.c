@@ -78,10 +78,8 @@ static void remove_repetitions(struct log_entry *entry, struct file_change *chan
 /* Makes the entry of the revision of newest from all sources that have one. */
 static void merge(struct merged_log *log, const struct log_entry *newest)
 {
-    log->entry = (struct command_entry){.net = *newest,
-                                        .revisions = &log->entry.net.revision,
-                                        .revision_count = 1,
-                                        .first_time = newest->time};
+    log->entry = (struct command_entry){
+        .net = *newest, .revisions = &log->entry.net.revision, .revision_count = 1};
     buf_clear(&log->changes);
     for (size_t i = 0; i < log->query->scope_count; i++) {
         const struct log_entry *entry = log->sources[i].entry;
