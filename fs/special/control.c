@@ -7,6 +7,7 @@
 #include "fs/kernel/notify.h"
 #include "fs/open/conflict.h"
 #include "fs/special/stream.h"
+#include "fs/tree/cache.h"
 #include "proto/base/anchor.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
