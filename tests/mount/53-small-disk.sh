@@ -19,9 +19,14 @@ for i in $(seq 180); do
     echo "$i" 1<>"$work/version"
     silent "save $i" saves "$work/version" "$mnt/file"
 done
-head -c 400M /dev/urandom >"$work/large"
-silent "a file that is larger than the free disk space" saves "$work/large" "$mnt/large"
-silent "its content" cmp "$work/large" "$mnt/large"
+mkdir "$work/app" "$mnt/app"
+head -c 400M /dev/urandom >"$work/app/large"
+previews() { "$program" publish --dry-run "$work/app" "$mnt/app"; }
+succeeds "publish counts the history as space" previews
+silent "a file that is larger than the free disk space" saves "$work/app/large" "$mnt/app/large"
+silent "its content" cmp "$work/app/large" "$mnt/app/large"
+head -c 400M /dev/urandom >"$work/app/large"
+fails_with "and the disk has" previews
 silent "the last version" cmp "$work/version" "$mnt/file"
 is "the other file" "$(cat "$mnt/conf")" second
 silent "the reason" grep -q '^history: .*shortened: disk nearly full' "$mnt/.fs/status"

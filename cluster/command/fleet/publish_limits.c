@@ -60,8 +60,8 @@ static enum err_code check_space(const struct publish_size *size,
     uint64_t on_disk = number_of(report, STATUS_DISK_FREE, 0);
     if (size->stored_bytes > FILE_SIZE_WHOLE && on_disk > SPACE_LOW)
         on_disk -= SPACE_LOW;
-    /* What exceeds the quota takes the place of history, which a tight disk has deleted. */
-    on_disk += quota_left(used + size->stored_bytes, limit);
+    /* On a tight disk, the upload displaces the history beyond the first quota. */
+    on_disk += min_u64(quota_left(used + size->stored_bytes, limit), quota_left(used, live));
     return check_room(size->stored_bytes, on_disk, "disk", err);
 }
 

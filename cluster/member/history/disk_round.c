@@ -19,7 +19,8 @@ static bool has_lasted(struct disk_round *round, int64_t now)
 static void begin_if_wanted(struct disk_round *round, const struct shortage *shortage,
                             const struct store_history *history, int64_t now)
 {
-    uint64_t bytes = retention_history_bytes(history), wanted = shortage_wanted(shortage, bytes);
+    uint64_t bytes = retention_history_bytes(history);
+    uint64_t wanted = shortage_wanted(shortage, bytes, quota_left(history->used, history->limit));
     bool was_in_vain = round->state == DISK_ROUND_WAITING && is_about(wanted, round->wanted);
     /* Disks that are only tight must want a small history for a while (IDLE in disk_round.h). */
     bool may_be_passing =
@@ -50,11 +51,12 @@ uint64_t disk_round_step(struct disk_round *round, const struct shortage *shorta
     if (round->state == DISK_ROUND_IDLE)
         return 0;
     /* What the round has freed may not be on the disks yet, so it still counts as history. */
-    bool is_wanted = shortage_wanted(shortage, round->history_bytes) > 0;
-    uint64_t kept = round->history_bytes - round->wanted;
-    uint64_t total = quota_left(round->used, round->wanted + SPACE_PLENTY);
-    uint64_t most = min_u64(history->live + kept, total > history->limit ? total : history->limit);
-    uint64_t above = is_wanted ? quota_left(history->used, most) : 0;
+    uint64_t most = UINT64_MAX, total = round->used - round->wanted; /* of files and history */
+    if (shortage_wanted(shortage, round->history_bytes, UINT64_MAX))
+        most = total > history->limit ? total : history->limit;
+    if (shortage_wanted(shortage, round->history_bytes, 0))
+        most = min_u64(most, history->live + round->history_bytes - round->wanted);
+    uint64_t above = quota_left(history->used, most);
     /* Deleting ends when enough is freed, or when all history from before the round is gone. */
     if (round->state == DISK_ROUND_DELETING && (!above || history->floor >= round->revision)) {
         round->state = DISK_ROUND_WAITING;

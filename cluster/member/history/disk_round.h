@@ -11,8 +11,8 @@
  *           then want as much as before, the round has not helped, and each further pause is four
  *           times as long.
  *
- * History beyond the first quota gives way more readily, so that large saves go on: a round frees
- * SPACE_PLENTY more of it, and lets growing files displace it. No I/O and no clock.
+ * During a round, growing files displace the history beyond the first quota, so that large saves
+ * go on. No I/O and no clock.
  */
 #ifndef CLUSTER_DISK_ROUND_H
 #define CLUSTER_DISK_ROUND_H

@@ -124,15 +124,23 @@ static uint64_t wanted_by_majority(const struct shortage *shortage,
     return ascending[MUTANT(SPACE_DELETES_FOR_ONE) ? voters->count - 1 : voters->count / 2];
 }
 
-uint64_t shortage_wanted(const struct shortage *shortage, uint64_t history_bytes)
+uint64_t shortage_wanted(const struct shortage *shortage, uint64_t history_bytes, uint64_t surplus)
 {
-    const struct raft_conf_state *state = &shortage->common->membership.configuration;
+    const struct membership *membership = &shortage->common->membership;
+    const struct raft_conf_state *state = &membership->configuration;
     if (!space_is_short(shortage->space) && !shortage->peer_count && !shortage->space->low_count)
         return 0;
     uint64_t incoming = wanted_by_majority(shortage, &state->voters, history_bytes);
     uint64_t outgoing = wanted_by_majority(shortage, &state->voters_outgoing, history_bytes);
     uint64_t wanted = incoming > outgoing ? incoming : outgoing;
-    return wanted == SHORTAGE_HOPELESS ? 0 : wanted;
+    wanted = wanted == SHORTAGE_HOPELESS ? 0 : wanted;
+    for (size_t i = 0; i < membership->count; i++) {
+        struct disk_report report = shortage_get(shortage, membership->members[i].id);
+        uint64_t bytes = shortage_wanted_by(&report, history_bytes);
+        if (bytes != SHORTAGE_HOPELESS && min_u64(bytes, surplus) > wanted)
+            wanted = min_u64(bytes, surplus);
+    }
+    return wanted;
 }
 
 /* ---- turns ---- */

@@ -5,7 +5,7 @@
  *
  * A member that is not fine reports its disk to the others once a second.
  *
- * Deleted history is lost on all members, so there are two conditions:
+ * Deleted history is lost on all members. So within the first quota, there are two conditions:
  *   - A majority of the voters needs it. Otherwise the cluster continues without the short disks,
  *     and a leader with such a disk hands over. A voter that has been silent for
  *     SHORTAGE_ABSENT_NS no longer counts as one with space.
@@ -66,8 +66,9 @@ extern const struct part_ops shortage_part;
 
 /* Returns what is known of the disk of member id, this one or another. */
 struct disk_report shortage_get(const struct shortage *shortage, raft_id id);
-/* Returns how many bytes of a history of that size are to be deleted for the disks; 0: none. */
-uint64_t shortage_wanted(const struct shortage *shortage, uint64_t history_bytes);
+/* Returns how many bytes of a history of that size are to be deleted for the disks; 0: none. The
+ * surplus, which is the history beyond the first quota, gives way for any one member's disk. */
+uint64_t shortage_wanted(const struct shortage *shortage, uint64_t history_bytes, uint64_t surplus);
 /* Returns the same for one disk, or SHORTAGE_HOPELESS if it is low and cannot be helped. */
 uint64_t shortage_wanted_by(const struct disk_report *report, uint64_t history_bytes);
 

@@ -1,6 +1,7 @@
-/* History is deleted for disks only if a majority needs that and it can help. A member that has
- * space again stops being low, and a leader then clears the alarm, both within seconds. A member
- * that is short of space hands the leadership over, and ends a stalled backup. */
+/* History is deleted for disks only if it can help, and within the first quota only if a majority
+ * needs that. A member that has space again stops being low, and a leader then clears the alarm,
+ * both within seconds. A member that is short of space hands the leadership over, and ends a
+ * stalled backup. */
 #include <inttypes.h>
 
 #include "proto/kv_pb.h"
@@ -68,7 +69,10 @@ static void check_deletion(struct world *world, const struct sim_host *leader)
         return;
     world->totals.faults[WORLD_disk_compactions]++;
     uint64_t largest = checks->hosts[leader->number - 1].space.history_max;
-    if (majority_has_space(world, leader, &state->voters) &&
+    bool is_for_one = false;
+    for (size_t i = 0; history.used > history.limit && i < common->membership.count; i++)
+        is_for_one |= may_lack_space(world, leader, common->membership.members[i].id);
+    if (!is_for_one && majority_has_space(world, leader, &state->voters) &&
         majority_has_space(world, leader, &state->voters_outgoing))
         world_fail(world, "host %" PRIu64 " deletes history although a majority has space",
                    leader->number);

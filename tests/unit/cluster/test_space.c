@@ -87,16 +87,32 @@ static void only_a_majority_gets_history(void **state)
     struct fixture *fixture = *state;
     const struct shortage *shortage = &fixture->node->shortage;
     report(fixture, 8, DISK_LOW, 92, 10);
-    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64), 0);
+    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64, 0), 0);
     /* Both are ignored: one is too short, and the other has an unknown state. */
     report(fixture, 9, DISK_LOW, 42, 9);
     report(fixture, 9, DISK_LOW + 1, 42, 10);
-    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64), 0);
+    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64, 0), 0);
     report(fixture, 9, DISK_LOW, 42, 12);
-    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64), 116 * MIB64);
-    assert_int_equal(shortage_wanted(shortage, 99 * MIB64), 0);
+    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64, 0), 116 * MIB64);
+    assert_int_equal(shortage_wanted(shortage, 99 * MIB64, 0), 0);
     sleep_through(fixture, SPACE_MEMORY_NS);
-    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64), 0);
+    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64, 0), 0);
+}
+
+static void one_member_gets_the_history_beyond_the_quota(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct shortage *shortage = &fixture->node->shortage;
+    struct disk_round round = {0};
+    struct store_history history = {
+        .revision = 1000, .live = 500 * MIB64, .used = 1000 * MIB64, .limit = 950 * MIB64};
+    report(fixture, 8, DISK_LOW, 92, 10);
+    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64, 500 * MIB64), 116 * MIB64);
+    assert_int_equal(shortage_wanted(shortage, 99 * MIB64, 99 * MIB64), 0);
+    assert_int_equal(disk_round_step(&round, shortage, &history, NS_PER_S), 50 * MIB64);
+    history.used = history.limit;
+    history.live = 0; /* all files were deleted */
+    assert_int_equal(disk_round_step(&round, shortage, &history, NS_PER_S), 0);
 }
 
 static void a_member_that_is_gone_has_no_space(void **state)
@@ -105,9 +121,9 @@ static void a_member_that_is_gone_has_no_space(void **state)
     const struct shortage *shortage = &fixture->node->shortage;
     report(fixture, 8, DISK_LOW, 92, 10);
     report(fixture, 9, DISK_LOW, 92, 10);
-    assert_true(shortage_wanted(shortage, 1000 * MIB64) > 0);
+    assert_true(shortage_wanted(shortage, 1000 * MIB64, 0) > 0);
     fixture->node->shortage.began_ns -= SHORTAGE_ABSENT_NS;
-    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64), 0);
+    assert_int_equal(shortage_wanted(shortage, 1000 * MIB64, 0), 0);
 }
 
 /* ---- rounds ---- */
@@ -184,14 +200,14 @@ static void rounds_that_free_nothing_become_rare(void **state)
 
 /* Returns what a round asks for after it has met its first need, and the files have grown by 50
  * MiB. Files and history take 1,000 MiB at first. */
-static uint64_t displaced_by_files(struct fixture *fixture, uint64_t quota_mib, uint64_t first_mib)
+static uint64_t displaced_by_files(struct fixture *fixture, uint64_t quota_mib)
 {
     const struct shortage *shortage = &fixture->node->shortage;
     struct disk_round round = {0};
     struct store_history history = {
         .revision = 1000, .used = 1000 * MIB64, .limit = quota_mib * MIB64};
-    assert_int_equal(disk_round_step(&round, shortage, &history, NS_PER_S), first_mib * MIB64);
-    history.used -= first_mib * MIB64;
+    assert_int_equal(disk_round_step(&round, shortage, &history, NS_PER_S), 20 * MIB64);
+    history.used -= 20 * MIB64;
     assert_int_equal(disk_round_step(&round, shortage, &history, NS_PER_S), 0);
     history.used += 50 * MIB64;
     history.live += 50 * MIB64;
@@ -202,10 +218,9 @@ static void files_displace_only_history_beyond_the_quota(void **state)
 {
     struct fixture *fixture = *state;
     leave(fixture, SPACE_ENOUGH - 4 * MIB, 6);
-    assert_int_equal(displaced_by_files(fixture, 500, 20 + SPACE_PLENTY / MIB), 50);
-    assert_int_equal(displaced_by_files(fixture, 900, 100), 50);
-    assert_int_equal(displaced_by_files(fixture, 1000, 20), 30);
-    assert_int_equal(displaced_by_files(fixture, 2000, 20), 0);
+    assert_int_equal(displaced_by_files(fixture, 900), 50);
+    assert_int_equal(displaced_by_files(fixture, 1000), 30);
+    assert_int_equal(displaced_by_files(fixture, 2000), 0);
 }
 
 /* ---- inodes ---- */
@@ -319,6 +334,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_disk_wants_only_history_that_helps),
         OF_THREE(only_a_majority_gets_history),
+        OF_THREE(one_member_gets_the_history_beyond_the_quota),
         OF_THREE(a_member_that_is_gone_has_no_space),
         MEMBER(history_that_cannot_end_the_alarm_stays),
         MEMBER(deleted_files_are_freed_at_once),
