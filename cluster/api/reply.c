@@ -36,7 +36,7 @@ void reply_header(struct api *api, kv_rev revision, struct reply_header *ret)
     if (api->node && api->cluster_id) {
         uint64_t term = raft_current_term(node_raft(api->node));
         if (!revision)
-            revision = reply_revision(api);
+            revision = store_revision(node_store(api->node));
         if (revision != api->header_revision || term != api->header_term)
             header_write(api->cluster_id, api->member_id, revision, term, &api->header);
         api->header_revision = revision;
@@ -59,15 +59,6 @@ void reply_begin(struct api *api, kv_rev revision, struct buf *ret)
     buf_append(ret, reply_header_bytes(&header));
 }
 
-kv_rev reply_revision(struct api *api)
-{
-    if (api->node)
-        return store_revision(node_store(api->node));
-    struct kv_status status;
-    kv_status_get(api->kv, &status);
-    return status.revision;
-}
-
 kv_rev reply_floor(struct api *api)
 {
     if (api->node)
@@ -85,7 +76,8 @@ bool reply_is_learner(const struct kv_status *status)
     return false;
 }
 
-void reply_send(struct rpc_call *call, const struct buf *answer)
+/* Sends the one answer of a unary call, and ends it. */
+static void reply_send(struct rpc_call *call, const struct buf *answer)
 {
     rpc_send(call, buf_bytes(answer), NULL);
     rpc_finish(call, GRPC_OK, NULL);

@@ -15,8 +15,6 @@ static inline struct bytes reply_header_bytes(const struct reply_header *header)
 }
 /* The same, appended to the answer. */
 void reply_begin(struct api *api, kv_rev revision, struct buf *ret);
-/* The store's newest revision. */
-kv_rev reply_revision(struct api *api);
 
 /* The lowest revision that a client may read: it has compacted what is before. */
 kv_rev reply_floor(struct api *api);
@@ -24,14 +22,11 @@ kv_rev reply_floor(struct api *api);
 /* Returns true if this member has no vote. */
 bool reply_is_learner(const struct kv_status *status);
 
-/* Sends the one answer of a unary call, and ends it. */
-void reply_send(struct rpc_call *call, const struct buf *answer);
-
 struct ProtobufCMessage;
 struct ProtobufCMessageDescriptor;
 
-/* Sends a response as reply_send does: the header for revision, then the other fields of the
- * generated message, which may be NULL. */
+/* Sends the one answer of a unary call, and ends it: the header for revision, then the other fields
+ * of the generated message, which may be NULL. */
 void reply_message(struct rpc_call *call, kv_rev revision, const struct ProtobufCMessage *message);
 /* Returns the request in message, which lives in arena. NULL: it is malformed, and the call was
  * ended. */

@@ -61,7 +61,8 @@ struct rpc_call *rpc_call_new(struct rpc *rpc, int32_t stream_id)
     return call;
 }
 
-void rpc_call_begin(struct rpc_call *call)
+/* Runs begin, unless the call was finished. */
+static void rpc_call_begin(struct rpc_call *call)
 {
     const struct rpc_host *host = &call->rpc->host;
     call->has_begun = !call->is_finished;

@@ -171,8 +171,6 @@ void rpc_call_wake(struct rpc_call *call);
 void rpc_call_reset(struct rpc_call *call);
 /* Gives free places to the calls that wait in rpc_enter. */
 void rpc_call_fill_places(struct rpc *rpc);
-/* Runs begin, unless the call was finished. */
-void rpc_call_begin(struct rpc_call *call);
 /* Runs ended, if it is owed, and frees the call. */
 void rpc_call_end(struct rpc_call *call);
 void rpc_call_set_timeout(struct rpc_call *call, struct bytes timeout);

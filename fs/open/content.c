@@ -151,7 +151,7 @@ void contents_outdate(struct handles *handles)
     handles->rescued_revision = 0;
 }
 
-void content_touch(struct handles *handles, struct content *content)
+static void content_touch(struct handles *handles, struct content *content)
 {
     if (content->is_kept)
         return;

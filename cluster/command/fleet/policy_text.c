@@ -126,7 +126,8 @@ void policy_format_steps(const struct rollout_policy *policy, struct buf *ret)
     }
 }
 
-void policy_format_time(int64_t ms, struct buf *ret)
+/* Appends an exact duration such as "1m30s". */
+static void policy_format_time(int64_t ms, struct buf *ret)
 {
     static const struct {
         int64_t ms;

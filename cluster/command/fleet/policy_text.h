@@ -15,8 +15,6 @@ enum err_code policy_parse_steps(struct bytes text, struct rollout_policy *polic
 void policy_format_step(const struct rollout_step *step, struct buf *ret);
 /* Appends "1,10%,100%". */
 void policy_format_steps(const struct rollout_policy *policy, struct buf *ret);
-/* Appends an exact duration such as "1m30s". */
-void policy_format_time(int64_t ms, struct buf *ret);
 /* Appends "steps 1,10%,100%, bake 2m, max failures 0", and ", max parallel 2" if it has a limit. */
 void policy_format(const struct rollout_policy *policy, struct buf *ret);
 
