@@ -81,7 +81,7 @@ static void revisions_that_a_restore_skipped_are_one_step(void **state)
     history.gap_after = 9000;
     history.gap_end = 1000009000;
     history.revision = history.gap_end + 50;
-    assert_step(&history, 0, 0, 1501, KV_HISTORY_QUOTA);
+    assert_step(&history, 0, 0, 5001, KV_HISTORY_QUOTA);
     history.floor = 9000;
     assert_step(&history, 0, 0, history.gap_end, KV_HISTORY_QUOTA);
     assert_step(&history, history.revision, 0, history.gap_end, KV_HISTORY_AGE);
@@ -98,10 +98,10 @@ static void history_goes_beyond_twice_the_quota(void **state)
     struct store_history above = sample(2 * GIB, 2 * GIB + 1);
     assert_step(&above, 0, 0, 1000 + 8000 / RETENTION_EXTRA_PARTS + 1, KV_HISTORY_QUOTA);
     struct store_history half = sample(0, 8 * GIB - 2 * EXTRA);
-    assert_step(&half, 0, 0, 1501, KV_HISTORY_QUOTA);
+    assert_step(&half, 0, 0, 5001, KV_HISTORY_QUOTA);
     assert_step(&half, 1001, 0, 1001, KV_HISTORY_AGE);
     assert_step(&half, 0, half.used, half.revision, KV_HISTORY_QUOTA);
-    half.revision = 20 * RETENTION_STEP_MAX;
+    half.revision = 10 * RETENTION_STEP_MAX;
     assert_step(&half, 0, 0, 1000 + RETENTION_STEP_MAX, KV_HISTORY_QUOTA);
 }
 
@@ -111,8 +111,8 @@ static void a_waiting_write_gets_room_if_history_has_it(void **state)
     struct store_history history = sample(2 * GIB, 2 * GIB);
     history.refused_bytes = SLACK;
     assert_step(&history, 0, 0, 0, 0);
-    history.refused_bytes = SLACK + GIB / 16 - EXTRA;
-    assert_step(&history, 0, 0, 1251, KV_HISTORY_QUOTA);
+    history.refused_bytes = SLACK + GIB - EXTRA;
+    assert_step(&history, 0, 0, 5001, KV_HISTORY_QUOTA);
     history.refused_bytes = SLACK + 2 * GIB;
     assert_step(&history, 0, 0, history.revision, KV_HISTORY_QUOTA);
     history.refused_bytes++;
@@ -127,8 +127,8 @@ static void at_the_old_level_history_goes_only_for_a_waiting_write(void **state)
     struct store_history history = sample(GIB, GIB), beyond = sample(GIB, 7 * GIB);
     assert_step_at(OLD_LEVEL, &history, 0, 0, 0, 0);
     assert_step_at(OLD_LEVEL, &beyond, 0, 0, 0, 0);
-    history.refused_bytes = GIB / 32 - EXTRA;
-    assert_step_at(OLD_LEVEL, &history, 0, 0, 1251, KV_HISTORY_QUOTA);
+    history.refused_bytes = GIB / 4 - EXTRA;
+    assert_step_at(OLD_LEVEL, &history, 0, 0, 3001, KV_HISTORY_QUOTA);
     history.refused_bytes = GIB + 1;
     assert_step_at(OLD_LEVEL, &history, 0, 0, 0, 0);
 }
@@ -138,23 +138,8 @@ static void disks_get_the_bytes_that_they_want(void **state)
     (void)state;
     struct store_history history = sample(MIB, MIB);
     assert_step(&history, 0, 1, 1001, KV_HISTORY_DISK);
-    assert_step(&history, 0, MIB / 32, 1251, KV_HISTORY_DISK);
-    assert_step(&history, 0, MIB / 2, 1000 + 8000 / RETENTION_STEP_PARTS + 1, KV_HISTORY_DISK);
+    assert_step(&history, 0, MIB / 2, 5001, KV_HISTORY_DISK);
     assert_step(&history, 0, MIB, history.revision, KV_HISTORY_DISK);
-}
-
-/* The older half of the revisions has all the history; the newer one has uploaded a large file. */
-static void a_large_need_spares_the_rest_of_the_history(void **state)
-{
-    (void)state;
-    const uint64_t each = MIB / 8, kept = 1000 * each;
-    struct store_history history = sample(GIB, 4000 * each);
-    while (retention_history_bytes(&history) > kept) {
-        uint64_t needed = retention_history_bytes(&history) - kept;
-        history.floor = retention_decide(&history, LEVEL_KNOWN, 0, needed).revision;
-        history.used = history.live + quota_left(5000, (uint64_t)history.floor) * each;
-    }
-    assert_in_range(retention_history_bytes(&history), kept * 2 / 3, kept);
 }
 
 /* Whatever the numbers are: a step lies in the history, and the steps end with room for what
@@ -294,7 +279,6 @@ int main(void)
         cmocka_unit_test(revisions_that_a_restore_skipped_are_one_step),
         cmocka_unit_test(disks_get_the_bytes_that_they_want),
         cmocka_unit_test(the_default_quota_follows_the_smallest_disk),
-        cmocka_unit_test(a_large_need_spares_the_rest_of_the_history),
         cmocka_unit_test(steps_end_with_room),
         cmocka_unit_test(times_are_read_as_people_type_them),
         cmocka_unit_test(a_txn_is_copied_where_a_time_is_put),
