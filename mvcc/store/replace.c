@@ -45,7 +45,7 @@ enum err_code store_attach(struct store *store, const struct store_options *opti
     store_writer_new(store);
     store->death = ERR_OK;
     store->has_configuration = false;
-    store->walks = store->figures = 0;
+    store->walks = store->figures = store->refused_bytes = 0;
     checkpoint_restart(store);
     enum err_code code = store_load_own(store, options, err);
     batch_clear(store->batch);
