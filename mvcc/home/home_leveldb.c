@@ -331,7 +331,8 @@ static enum err_code room_check(struct home *home, const struct home_manifest *m
         return code;
     return err_set_path(err, ERR_NO_SPACE,
                         "the incoming store needs %" PRIu64 " MiB, but '%s' has only %" PRIu64
-                        " MiB available: free space on that disk",
+                        " MiB available: free space on that disk, or delete older history with "
+                        "\"concordfs compact\" on another member",
                         need / MIB, self_of(home)->path, room / MIB);
 }
 
