@@ -213,4 +213,16 @@ static inline struct bytes filled(int byte, size_t size)
     return bytes_of(content, size);
 }
 
+/* Gives the detached store of tree its backend again. */
+static inline void attach_store(struct tree *tree)
+{
+    tree->backend = tree_backend(tree);
+    struct store_options options = {.backend = tree->backend,
+                                    .cluster_id = TREE_CLUSTER,
+                                    .member_id = 1,
+                                    .generation = 1,
+                                    .level = LEVEL_KNOWN};
+    assert_ok(store_attach(tree->store, &options, NULL));
+}
+
 #endif

@@ -285,13 +285,7 @@ static void a_write_that_the_files_refuse_requests_no_compaction(void **state)
     assert_true(usage(tree).refused_bytes > SIZE);
     /* A store that is opened again after a full disk may not have that entry yet. */
     store_detach(tree->store);
-    tree->backend = tree_backend(tree);
-    struct store_options options = {.backend = tree->backend,
-                                    .cluster_id = TREE_CLUSTER,
-                                    .member_id = 1,
-                                    .generation = 1,
-                                    .level = LEVEL_KNOWN};
-    assert_ok(store_attach(tree->store, &options, NULL));
+    attach_store(tree);
     assert_int_equal(usage(tree).refused_bytes, 0);
 }
 

@@ -48,13 +48,7 @@ static void replace_store(struct tree *tree, struct tree *other)
     backend_memory_free(tree->memory);
     tree->memory = memory;
     tree->index = other->index;
-    tree->backend = tree_backend(tree);
-    struct store_options options = {.backend = tree->backend,
-                                    .cluster_id = TREE_CLUSTER,
-                                    .member_id = 1,
-                                    .generation = 1,
-                                    .level = LEVEL_KNOWN};
-    assert_ok(store_attach(tree->store, &options, NULL));
+    attach_store(tree);
 }
 
 static void a_wrong_clock_hides_no_revision(void **state)
