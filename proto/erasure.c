@@ -36,13 +36,12 @@ bool erasure_cursor_next(struct erasure_cursor *cursor)
     return !list->failed;
 }
 
-bool erasure_cursor_take(struct erasure_cursor *cursor, struct buf *ret)
+bool erasure_cursor_take(struct erasure_cursor *cursor, size_t count_max, struct buf *ret)
 {
     struct bytes previous_key = BYTES_EMPTY;
     buf_clear(ret);
     for (size_t count = 0;
-         count < ERASURE_VERSIONS_MAX && ret->size < ENTRY_BYTES && erasure_cursor_next(cursor);
-         count++) {
+         count < count_max && ret->size < ENTRY_BYTES && erasure_cursor_next(cursor); count++) {
         erasure_list_append(ret, previous_key, &cursor->version);
         previous_key = cursor->version.key;
     }
@@ -118,6 +117,36 @@ bool erasure_plan_decode(struct bytes from, struct arena *arena, struct erasure_
         else if (field.number == PLAN_ITEM &&
                  !item_decode(wire_bytes(&cursor, &field), &items[ret->item_count++]))
             return false;
+    }
+    return !cursor.failed;
+}
+
+/* ---- pages of a search, in the same form ---- */
+
+enum { PAGE_VERSIONS = 1, PAGE_UNPACKED, PAGE_BOOKMARK, PAGE_SEARCHED_BYTES };
+
+void erasure_page_encode(const struct erasure_page *page, struct buf *ret)
+{
+    wire_put_some_bytes(ret, PAGE_VERSIONS, page->versions);
+    wire_put_some_bytes(ret, PAGE_UNPACKED, page->unpacked);
+    wire_put_some_bytes(ret, PAGE_BOOKMARK, page->bookmark);
+    wire_put_some_u64(ret, PAGE_SEARCHED_BYTES, page->searched_bytes);
+}
+
+bool erasure_page_decode(struct bytes from, struct erasure_page *ret)
+{
+    struct cursor cursor = cursor_of(from);
+    struct wire_field field;
+    *ret = (struct erasure_page){0};
+    while (wire_next(&cursor, &field)) {
+        if (field.number == PAGE_VERSIONS)
+            ret->versions = wire_bytes(&cursor, &field);
+        else if (field.number == PAGE_UNPACKED)
+            ret->unpacked = wire_bytes(&cursor, &field);
+        else if (field.number == PAGE_BOOKMARK)
+            ret->bookmark = wire_bytes(&cursor, &field);
+        else if (field.number == PAGE_SEARCHED_BYTES)
+            ret->searched_bytes = wire_u64(&cursor, &field);
     }
     return !cursor.failed;
 }

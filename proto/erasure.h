@@ -38,8 +38,9 @@ struct erasure_cursor {
 
 /* Moves to the next version. Returns false at the end, and for malformed input. */
 bool erasure_cursor_next(struct erasure_cursor *cursor);
-/* Replaces ret by as many of the next versions as one entry takes. Returns false if none is left. */
-bool erasure_cursor_take(struct erasure_cursor *cursor, struct buf *ret);
+/* Replaces ret by the next versions: at most count_max, and no more bytes than an entry or a query
+ * takes. Returns false if none is left. */
+bool erasure_cursor_take(struct erasure_cursor *cursor, size_t count_max, struct buf *ret);
 /* Returns true if list is well-formed, and one entry takes it. */
 bool erasure_list_fits_entry(struct bytes list);
 
@@ -47,14 +48,16 @@ bool erasure_list_fits_entry(struct bytes list);
 
 enum erasure_kind {
     /* What loses content: */
-    ERASURE_FILE,    /* old versions of key */
+    ERASURE_FILE,    /* old versions of key; none if it is an earlier name that is erased already */
     ERASURE_UNSAVED, /* pieces of no version, as a rule never saved; it has no key */
     ERASURE_OUTPUT,  /* what commands of hosts have printed; it has no key either */
-    /* What keeps it: */
-    ERASURE_MOVED,  /* key was renamed to other, which is outside the paths */
-    ERASURE_LINKED, /* other is a hard link of key, outside the paths */
-    ERASURE_COPY,   /* key is a backup or swap file that still exists */
-    ERASURE_SHARED, /* old versions of key have pieces of the files, and are outside the paths */
+    /* What keeps it. Only ERASURE_SIMILAR leaves open whether that is the content to be erased. */
+    ERASURE_MOVED,   /* key was renamed to other, which is outside the paths */
+    ERASURE_LINKED,  /* other is a hard link of key, outside the paths */
+    ERASURE_COPY,    /* key is a backup or swap file that still exists */
+    ERASURE_SHARED,  /* old versions of key have pieces of the files, and are outside the paths */
+    ERASURE_SIMILAR, /* key is deleted, and only may have been a copy or an earlier name of a file */
+    ERASURE_CURRENT, /* the current version of key has the text of a search */
     ERASURE_KIND_COUNT
 };
 
@@ -78,5 +81,18 @@ struct erasure_plan {
 void erasure_plan_encode(const struct erasure_plan *plan, struct buf *ret);
 /* ret borrows from from, and its items live in arena. Returns false for malformed input. */
 bool erasure_plan_decode(struct bytes from, struct arena *arena, struct erasure_plan *ret) MUST_USE;
+
+/* ---- pages of a search ---- */
+
+struct erasure_page {
+    struct bytes versions; /* that have the text. Such lists can be concatenated */
+    struct bytes unpacked; /* current versions that have it only among their overwritten bytes */
+    struct bytes bookmark; /* for the next page; empty: this is the last one */
+    uint64_t searched_bytes;
+};
+
+void erasure_page_encode(const struct erasure_page *page, struct buf *ret);
+/* ret borrows from from. Returns false for malformed input. */
+bool erasure_page_decode(struct bytes from, struct erasure_page *ret) MUST_USE;
 
 #endif

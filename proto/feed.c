@@ -40,6 +40,7 @@ enum item_field {
     ITEM_REVERTED,
     ITEM_RETURNED_FROM,
     ITEM_RETURNED_FROM_TIME,
+    ITEM_ERASURE,
     ITEM_FIELD_END
 };
 
@@ -181,6 +182,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
         [ITEM_REVERTED] = (uint64_t)item->reverted,
         [ITEM_PINNED] = item->source.is_pinned,
         [ITEM_SCRUBBED] = (uint64_t)item->source.scrubbed,
+        [ITEM_ERASURE] = (uint64_t)item->source.erasure,
         [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
     const struct bytes texts[ITEM_FIELD_END] = {[ITEM_KEY] = item->key,
                                                 [ITEM_TO] = item->to,
@@ -286,6 +288,9 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_PINNED:
         ret->source.is_pinned = wire_bool(cursor, field);
+        break;
+    case ITEM_ERASURE:
+        ret->source.erasure = read_count(cursor, field);
         break;
     case ITEM_SCRUBBED:
         ret->source.scrubbed = read_count(cursor, field);

@@ -27,6 +27,7 @@
 #define HISTORY_PINS_MAX 4096 /* in a cluster */
 #define HISTORY_MESSAGE_SIZE_MAX 1024
 #define HISTORY_EDITS_SIZE_MAX ((size_t)1024 * 1024) /* in the change itself */
+#define HISTORY_TEXT_SIZE_MAX ((size_t)64 * 1024)
 #define HISTORY_GUARD_SIZE_MAX ((size_t)256 * 1024)
 
 struct feed_page;
@@ -195,6 +196,12 @@ enum history_query_kind {
      * content of these files than the current one. With more, further versions follow once these
      * are erased. NOT_FOUND: a path has no history. */
     HISTORY_ERASE_PLAN,
+    /* Reads one page of the search for text in the same paths (mvcc/history/erasure_search.h), among
+     * the versions after revision. The result has erasure. NOT_FOUND: as above. */
+    HISTORY_ERASE_SEARCH,
+    /* As HISTORY_ERASE_PLAN, for exactly the versions that a search has found. The pins are those
+     * that have one of them. */
+    HISTORY_ERASE_FOUND_PLAN,
 };
 
 /* What a revision can do to the keys of a scope, besides modifying them. */
@@ -213,10 +220,15 @@ struct history_query {
     bool has_after;
     bool may_be_empty;   /* PLAN */
     bool want_obstacles; /* PLAN: keys with a lease and erased files follow the differences */
-    struct bytes undone, edits; /* UNDO_PLAN; edits also PLAN and ERASE_PLAN */
+    struct bytes undone, edits; /* UNDO_PLAN; edits also PLAN and those of erasures */
     bool want_notes;            /* LOG. EFFECTS: the result has priors */
     unsigned tested_traits;     /* LOG: enum history_trait, for history_point.absent_traits */
     struct bytes name;          /* PINS */
+    /* LOG with want_notes: if a publish has renamed the file of the scope, the note of that point
+     * gets the rename (mvcc/history/published_moves.h). */
+    bool want_published_moves;
+    struct bytes text, bookmark; /* ERASE_SEARCH; the bookmark is that of the previous page */
+    struct bytes versions;       /* ERASE_FOUND_PLAN (erasure.h) */
     const kv_time *times;
     size_t time_count;
     /* EFFECT, EFFECTS: 1 to HISTORY_PAGE_MAX. For EFFECT they ascend, and it has pages as DIFF. */
@@ -344,7 +356,7 @@ struct history_result {
     struct history_event *events;
     struct history_prior *priors; /* EFFECTS: in the order of the runs */
     size_t prior_count;
-    struct bytes erasure; /* ERASE_PLAN: for erasure_plan_decode */
+    struct bytes erasure; /* a plan or a page of erasure.h */
     kv_rev next;          /* LOG: the revision of the next query; 0: no older change exists */
     bool more;            /* DIFF, LIST, EFFECT, ERASE_PLAN */
 };

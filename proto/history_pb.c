@@ -118,6 +118,10 @@ void history_query_encode(const struct history_query *query, struct buf *ret)
     message.revisions = (int64_t *)query->revisions;
     message.n_revisions = query->revision_count;
     message.must_be_final = query->must_be_final;
+    message.want_published_moves = query->want_published_moves;
+    message.text = message_field(query->text);
+    message.bookmark = message_field(query->bookmark);
+    message.versions = message_field(query->versions);
     message_append(&message.base, ret);
     arena_release(&arena);
 }
@@ -149,6 +153,10 @@ bool history_query_decode(struct bytes from, struct arena *arena, struct history
         .revisions = message->revisions,
         .revision_count = message->n_revisions,
         .must_be_final = message->must_be_final,
+        .want_published_moves = message->want_published_moves,
+        .text = message_bytes(message->text),
+        .bookmark = message_bytes(message->bookmark),
+        .versions = message_bytes(message->versions),
     };
     return true;
 }

@@ -84,6 +84,8 @@ struct host_report {
      * do not count, nor does a repair or a new rendering of the same state. It is as durable as
      * the output, and is updated no later than revision. */
     kv_rev output_changed;
+    /* Of a sync client; otherwise 0. It has followed each feed_source.erasure below this number. */
+    kv_rev next_erasure;
     bool is_one_shot; /* "sync --once", from its first report on: no rollout admits it */
     /* Of the files of revision. Releases up to 0.7 send none, and their members drop them. */
     struct host_warnings warnings;

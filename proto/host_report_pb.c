@@ -78,6 +78,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.hook_passes = report->hook.passes;
     message.retried = report->retried;
     message.oldest_stored = (uint64_t)report->oldest_stored;
+    message.next_erasure = (uint64_t)report->next_erasure;
     message.has_probe = report->has_probe;
     message.takes_tests = report->takes_tests;
     message.tested = report->tested;
@@ -141,7 +142,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
         message.through >= KV_PIN_BASE || message.hook_first >= KV_PIN_BASE ||
         message.hook_last >= KV_PIN_BASE || message.hook_outcome > HOOK_FAILED ||
         message.oldest_stored >= KV_PIN_BASE || message.output_changed >= KV_PIN_BASE ||
-        message.hook_exit_status > EXIT_STATUS_MAX)
+        message.next_erasure >= KV_PIN_BASE || message.hook_exit_status > EXIT_STATUS_MAX)
         return false;
     enum hook_command command = command_of(&message);
     *ret = (struct host_report){.cluster_id = message.cluster_id,
@@ -149,6 +150,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
                                 .through = (kv_rev)message.through,
                                 .retried = message.retried,
                                 .oldest_stored = (kv_rev)message.oldest_stored,
+                                .next_erasure = (kv_rev)message.next_erasure,
                                 .has_probe = message.has_probe,
                                 .takes_tests = message.takes_tests,
                                 .tested = message.tested,

@@ -12,12 +12,16 @@
 #include "cluster/command/file_locks.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/rand.h"
+#include "proto/base/readable.h"
 #include "proto/erasure.h"
+#include "proto/level.h"
 #include "proto/pieces.h"
+#include "proto/quota_room.h"
 
 #define ROUNDS 3
 #define PAGE_KEYS 500
 #define LEASE_S 60 /* the lease of the new pieces lasts this long, plus 1 s for each extent */
+#define PIECE_KEYS_BYTES (4 * PIECE_KEY_SIZE) /* for the versions of a new and an old piece */
 #define PIN_COPIES KV_PIN_PREFIX "data/"
 
 /* One extent of a file. */
@@ -237,6 +241,32 @@ static enum err_code check_unlocked(struct file *file)
     return is_locked ? err_set(file->err, ERR_BUSY, "it is locked") : code;
 }
 
+/* The new pieces lie beside the old ones until the erasure. The leader deletes the oldest history if
+ * that exceeds the space for files and history, or makes a disk tight (retention.h). */
+static enum err_code check_space(struct file *file)
+{
+    const struct status_report *status;
+    uint64_t needed = file->item.value.size + file->item.key.size;
+    for (const struct use *use = file->uses; use < file->uses + file->use_count; use++)
+        needed += use->is_partial ? use->extent.size + PIECE_KEYS_BYTES : 0;
+    enum err_code code = client_read_status(file->client, &status, file->err);
+    if (code)
+        return code;
+    uint64_t limit = status_report_number(status, STATUS_QUOTA_LIMIT);
+    limit *= status_report_number(status, STATUS_LEVEL) >= LEVEL_HISTORY_SPACE ? 2 : 1;
+    if (limit && needed > quota_left(limit, status_report_number(status, STATUS_QUOTA_USED)))
+        return err_set(file->err, ERR_NO_SPACE,
+                       "its %s would displace the history of other files; \"concordfs config set "
+                       "quota\" makes space",
+                       readable_size(needed).text);
+    if (status_report_number(status, STATUS_DISK_TOTAL) &&
+        status_report_number(status, STATUS_DISK_FREE) < needed + 2 * (uint64_t)SPACE_LOW)
+        return err_set(file->err, ERR_NO_SPACE,
+                       "the data folder's disk needs %s of free space, or history would be deleted",
+                       readable_size(needed + 2 * (uint64_t)SPACE_LOW).text);
+    return ERR_OK;
+}
+
 static enum err_code save(struct file *file, time_t *granted_s)
 {
     struct kv_item record;
@@ -270,6 +300,8 @@ static enum err_code save(struct file *file, time_t *granted_s)
 
 struct scan {
     const struct scrub *scrub;
+    const struct history_scope *scopes;
+    size_t scope_count;
     struct client *client;
     struct err *err;
     kv_rev revision;
@@ -306,7 +338,9 @@ static enum err_code visit(struct scan *scan, struct bytes key)
     if (!code && file.has_partial && scan->action == SCAN_NAME)
         print_file(scan, key, "keeps bytes that were overwritten or truncated", "");
     if (!code && file.has_partial && scan->action == SCAN_SAVE) {
-        code = save(&file, &scan->granted_s);
+        code = scan->scrub->keeps_history ? check_space(&file) : ERR_OK;
+        if (!code)
+            code = save(&file, &scan->granted_s);
         /* A conflict needs another round too. It is normal for the second of two hard links, which
          * the save of the first has changed. */
         scan->saved_count += !code || code == ERR_CONFLICT;
@@ -372,8 +406,8 @@ static enum err_code scan_scopes(struct scan *scan)
     struct buf key = {0};
     enum err_code code = ERR_OK;
     scan->found_count = scan->saved_count = 0;
-    for (size_t i = 0; i < scan->scrub->scope_count && !code; i++) {
-        const struct history_scope *scope = &scan->scrub->scopes[i];
+    for (size_t i = 0; i < scan->scope_count && !code; i++) {
+        const struct history_scope *scope = &scan->scopes[i];
         buf_assign(&key, scope->key);
         if (key.size)
             code = scan_page(scan, &key, BYTES_EMPTY);
@@ -398,10 +432,15 @@ static enum err_code advance(struct scan *scan)
     return code;
 }
 
-enum err_code repack_files(const struct scrub *scrub, bool may_save, kv_rev *revision,
-                           size_t *ret_count, struct err *err)
+enum err_code repack_files(struct scrub *scrub, const struct history_scope *scopes, size_t count,
+                           bool may_save, kv_rev *revision, struct err *err)
 {
-    struct scan scan = {.scrub = scrub, .client = scrub->client, .err = err, .revision = *revision};
+    struct scan scan = {.scrub = scrub,
+                        .scopes = scopes,
+                        .scope_count = count,
+                        .client = scrub->client,
+                        .err = err,
+                        .revision = *revision};
     enum err_code code = scan.revision ? ERR_OK : advance(&scan);
     bool is_clean = false;
     for (int round = 0; may_save && round < ROUNDS && !code; round++) {
@@ -414,7 +453,7 @@ enum err_code repack_files(const struct scrub *scrub, bool may_save, kv_rev *rev
     scan.action = SCAN_NAME;
     if (!code && !is_clean)
         code = scan_scopes(&scan);
-    *ret_count = scan.found_count;
+    scrub->unpacked_count = scan.found_count;
     *revision = scan.revision;
     return code;
 }

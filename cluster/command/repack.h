@@ -10,11 +10,12 @@
 
 #include "cluster/command/scrub.h"
 
-/* Finds the files in the scrub's scopes that keep unused bytes at *revision (0: the newest). With
- * may_save it repacks them, and advances *revision past that. It names the files that remain on
- * standard error, and counts them in *ret_count. Errors: those of client_call. */
-enum err_code repack_files(const struct scrub *scrub, bool may_save, kv_rev *revision,
-                           size_t *ret_count, struct err *err) MUST_USE;
+/* Finds the files in scopes that keep unused bytes at *revision (0: the newest). With may_save it
+ * repacks them, and advances *revision past that; if the scrub keeps history, only as far as no
+ * history has to give way. It names the files that remain on standard error, and counts them in
+ * scrub->unpacked_count. Errors: those of client_call. */
+enum err_code repack_files(struct scrub *scrub, const struct history_scope *scopes, size_t count,
+                           bool may_save, kv_rev *revision, struct err *err) MUST_USE;
 /* Says on standard error how many such files are in pins, if any. */
 enum err_code repack_count_pinned(const struct scrub *scrub, kv_rev revision,
                                   struct err *err) MUST_USE;

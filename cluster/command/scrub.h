@@ -6,12 +6,23 @@
 
 #include "cluster/client/client.h"
 
+#define SCRUB_IGNORE_ABSENT_HELP                                                                   \
+    "succeed although hosts are offline; each is cleaned when it returns"
+
 struct scrub {
     struct client *client;
     const char *command;
     const char *retry; /* the advice for what was left, such as "repeat this command" */
     const struct history_scope *scopes; /* the files that it is about */
     size_t scope_count;
+    /* Further keys that lose content, sorted; an empty one stands for any. */
+    const struct bytes *keys;
+    size_t key_count;
+    bool takes_only_keys; /* the other files of the scopes keep their old versions */
+    bool keeps_history;   /* of other files */
+    bool ignores_absent;  /* hosts that are offline do not count for the exit status */
+    kv_rev announced;     /* by scrub_hosts_announce; 0: no sync client is concerned */
+    bool is_unannounced;  /* there was no space for that */
     /* What scrub_prepare has found: */
     size_t unpacked_count; /* files that keep overwritten bytes (repack.h) */
     bool keeps_output;     /* a key keeps the output of a command (scrub_output.h) */
@@ -19,7 +30,7 @@ struct scrub {
 
 /* concordfs compact --scrub: scrubs up to when (revision_argument.h). With is_sure, it does not
  * ask. Prints its errors, and returns the exit status of scrub_finish. */
-int scrub_run(struct client *client, const char *when, bool is_sure);
+int scrub_run(struct client *client, const char *when, bool is_sure, bool ignores_absent);
 
 /* ---- the steps; they print to standard error ---- */
 
@@ -27,15 +38,16 @@ void scrub_print_pins(const char *title, const struct history_pin *pins, size_t 
 /* Names the copies that no scrub reaches, and unless is_sure, asks question. INVALID: the answer is
  * not yes, or there is no terminal. */
 enum err_code scrub_confirm(const char *question, bool is_sure, struct err *err) MUST_USE;
-/* Finds old content in the keys that are current at *revision. With may_save it saves them again
- * without it, and advances *revision past that. Errors: those of client_call. */
-enum err_code scrub_prepare(struct scrub *scrub, bool may_save, kv_rev *revision,
-                            struct err *err) MUST_USE;
+/* Finds old content in the keys that are current at *revision: overwritten bytes of the files in
+ * large, and the output of commands. With may_save it saves them again without it, and advances
+ * *revision past that. Errors: those of client_call. */
+enum err_code scrub_prepare(struct scrub *scrub, const struct history_scope *large, size_t count,
+                            bool may_save, kv_rev *revision, struct err *err) MUST_USE;
 /* Requests the scrub, with a compaction at revision unless that is 0. Errors: those of client_call. */
 enum err_code scrub_request(struct scrub *scrub, kv_rev revision, struct err *err) MUST_USE;
 /* Waits for a scrub of what revision has superseded, and prints done if the members have finished.
- * Returns CMD_OK only then, and if scrub_prepare has left nothing. Client mounts that have not
- * finished are only named (scrub_hosts.h). */
+ * Returns CMD_OK only then, if the hosts of the files have finished too (scrub_hosts.h), and if
+ * scrub_prepare has left nothing. */
 int scrub_finish(struct scrub *scrub, kv_rev revision, const char *done);
 
 #endif

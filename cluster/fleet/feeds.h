@@ -64,6 +64,8 @@ void feeds_free(struct feeds *feeds); /* when idle; accepts NULL */
 /* Sets the times of "concordfs host adopt", which decide whether a subscriber with another history
  * must accept this cluster's state (proto/feed.h). */
 void feeds_set_adoptions(struct feeds *feeds, struct feed_adoptions adoptions);
+/* erasures is for fleet_erasure_find, and is borrowed until the next call. */
+void feeds_set_erasures(struct feeds *feeds, struct bytes erasures);
 
 /* prefix must be valid, and is copied. position may be anything that a host has sent. */
 void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, struct bytes prefix,

@@ -1,6 +1,7 @@
 /* What a cluster stores about its client mounts: keys below KV_FLEET_PREFIX.
  *
  *     adoption         the last "host adopt"
+ *     erased/PREFIX    the last erasure that concerns the sync clients of that prefix
  *     expired/ID, refused/ID       see lockout.h
  *     host/ID          an enrolled host. A machine with several client mounts is several hosts
  *     invitation/ID    its version counts the uses, so that enrolments never conflict
@@ -29,6 +30,8 @@
 #include "proto/fleet_range.h"
 
 #define FLEET_ADOPTION_KEY KV_FLEET_PREFIX "adoption"
+#define FLEET_ERASED_PREFIX KV_FLEET_PREFIX "erased/"
+#define FLEET_ERASED_END KV_FLEET_PREFIX "erased0"
 #define FLEET_EXPIRED_PREFIX KV_FLEET_PREFIX "expired/"
 #define FLEET_HOST_PREFIX KV_FLEET_PREFIX "host/"
 #define FLEET_HOST_END KV_FLEET_PREFIX "host0"
@@ -137,6 +140,19 @@ struct bytes fleet_refunds_key(uint64_t invitation, char space[FLEET_RECORD_KEY_
 void fleet_refunds_encode(kv_time expires, struct buf *ret);
 /* Returns false also if item has another kind of key. */
 bool fleet_refunds_decode(const struct kv_item *item, kv_time *ret_expires) MUST_USE;
+
+/* The command stores it before it erases anything, so that an interruption cannot lose it. */
+struct fleet_erasure {
+    struct bytes prefix; /* the end of the key */
+    kv_rev announced;    /* the mod revision of the key */
+    kv_rev superseding;  /* the value: this revision has superseded all that is erased */
+};
+
+void fleet_erasure_encode(kv_rev superseding, struct buf *ret);
+/* Returns false also if item has another kind of key. */
+bool fleet_erasure_decode(const struct kv_item *item, struct fleet_erasure *ret) MUST_USE;
+/* Returns that of prefix, or zeros. erasures is an array in the order of their keys. */
+struct fleet_erasure fleet_erasure_find(struct bytes erasures, struct bytes prefix);
 
 /* Selects hosts by both fields. */
 struct fleet_retry {

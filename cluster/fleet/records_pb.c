@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "proto/flat_pb.h"
 #include "proto/schema/fleet.pb-c.h"
@@ -177,6 +178,42 @@ bool fleet_refunds_decode(const struct kv_item *item, kv_time *ret_expires)
                     flat_decode(item->value, &message.base);
     *ret_expires = message.expires;
     return is_valid && message.expires >= 0;
+}
+
+/* ---- erasures ---- */
+
+void fleet_erasure_encode(kv_rev superseding, struct buf *ret)
+{
+    Fleet__Erasure message = FLEET__ERASURE__INIT;
+    message.superseding = superseding;
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_erasure_decode(const struct kv_item *item, struct fleet_erasure *ret)
+{
+    Fleet__Erasure message = FLEET__ERASURE__INIT;
+    if (!bytes_starts_with(item->key, BYTES_LITERAL(FLEET_ERASED_PREFIX)) ||
+        !flat_decode(item->value, &message.base))
+        return false;
+    *ret = (struct fleet_erasure){bytes_skip(item->key, strlen(FLEET_ERASED_PREFIX)),
+                                  item->mod_revision, message.superseding};
+    return ret->superseding >= 0 && ret->superseding <= ret->announced;
+}
+
+static int by_prefix(const void *left, const void *right)
+{
+    return bytes_compare(((const struct fleet_erasure *)left)->prefix,
+                         ((const struct fleet_erasure *)right)->prefix);
+}
+
+struct fleet_erasure fleet_erasure_find(struct bytes erasures, struct bytes prefix)
+{
+    const struct fleet_erasure wanted = {.prefix = prefix};
+    const struct fleet_erasure *found =
+        erasures.size ? bsearch(&wanted, erasures.data, erasures.size / sizeof wanted,
+                                sizeof wanted, by_prefix)
+                      : NULL;
+    return found ? *found : (struct fleet_erasure){0};
 }
 
 /* ---- retries ---- */

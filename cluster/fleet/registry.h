@@ -17,6 +17,8 @@ struct registry_state {
     struct key_secret key;
     struct buf directory; /* fleet_directory_format; empty without a key */
     struct feed_adoptions adoptions;
+    struct buf erasures; /* for fleet_erasure_find */
+    struct arena arena;  /* of their prefixes */
 };
 
 struct registry_options {

@@ -111,11 +111,12 @@ static enum err_code take_source(struct intake *intake, const struct feed_source
     buf_assign(&intake->prefix, source->prefix);
     intake->source = *source;
     intake->source.prefix = buf_bytes(&intake->prefix);
-    /* intake->source goes into the label of a new copy. These two describe the cluster at present
+    /* intake->source goes into the label of a new copy. These three describe the cluster at present
      * and must not be stored, so they are kept beside it. */
-    intake->source.rollout = intake->source.scrubbed = 0;
+    intake->source.rollout = intake->source.scrubbed = intake->source.erasure = 0;
     intake->rollout = source->rollout;
     intake->scrubbed = source->scrubbed;
+    intake->erasure = source->erasure;
     intake->has_source = true;
     return ERR_OK;
 }

@@ -13,7 +13,7 @@
  *     If that seed fails, the copy is updated as before, and the seed is repeated later.
  *   - Before it takes unconfirmed files of a rollout, it stores the confirmed ones, if there is
  *     space. It returns (feed.h) to these when the source is silent for too long, also after a
- *     restart. The end of the trial erases them, and so does a scrub of their revision.
+ *     restart. A scrub removes only their history. The end of the trial erases them.
  *
  * The kv has names, times, watches and an observer. Writes and leases fail with READ_ONLY. History
  * reaches back to the last seed or jump, and at most MIRROR_HISTORY_S. After either, the observer
@@ -110,7 +110,7 @@ struct mirror_state {
     bool has_unsaved_change;   /* readers see other files than those of durable */
     bool is_broken;            /* nothing is saved until a seed has replaced the copy */
     kv_rev fallback;           /* the revision of the confirmed files kept for a return, or 0 */
-    kv_rev scrubbed;           /* as in the last feed_source */
+    kv_rev scrubbed, erasure;  /* as in the last feed_source */
     struct undone_keys undone; /* as in copy_label */
     /* source.returned_to of the state at durable. */
     kv_rev durable_return;

@@ -51,9 +51,9 @@ struct intake {
     bool awaits_gap;   /* one was open when the last message arrived */
     bool needs_seed;   /* the stream does not continue the current copy */
     bool has_source;
-    struct feed_source source; /* as it is stored: without its rollout and scrub */
-    kv_rev rollout, scrubbed;  /* outlast the stream */
-    uint64_t test;             /* of the last PROGRESS */
+    struct feed_source source;         /* as it is stored: without the next three */
+    kv_rev rollout, scrubbed, erasure; /* outlast the stream */
+    uint64_t test;                     /* of the last PROGRESS */
     struct buf prefix;
     bool is_confirmed;
     int64_t ended_ns;

@@ -40,10 +40,7 @@ void trial_discard_fallback(struct mirror *mirror)
 void trial_note_scrub(struct mirror *mirror, kv_rev scrubbed)
 {
     struct trial *trial = &mirror->trial;
-    bool covers_files = trial->fallback == FALLBACK_STORED && trial->span.revision < scrubbed;
-    if (covers_files)
-        trial_discard_fallback(mirror);
-    if (covers_files || trial->scrubbed != scrubbed)
+    if (trial->scrubbed != scrubbed)
         mirror_wake(mirror);
     trial->scrubbed = scrubbed;
 }
@@ -220,7 +217,7 @@ int64_t trial_turn(struct mirror *mirror)
         return trial->retry_ns;
     } else if (!is_fallback_needed(mirror)) {
         mirror_start_job(mirror, JOB_ERASE_FALLBACK);
-    } else if (trial->span.oldest < trial->scrubbed) {
+    } else if (trial->span.oldest < trial->scrubbed && trial->span.oldest < trial->span.revision) {
         mirror_start_job(mirror, JOB_SCRUB_FALLBACK);
     } else if (trial_is_running(mirror) && !trial->is_gated) {
         store_answer(mirror);

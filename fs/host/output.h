@@ -31,7 +31,7 @@ struct output_turn {
 /* Which files the host has. proto/host_report.h explains the fields. */
 struct output_position {
     uint64_t cluster_id;
-    kv_rev revision, through, returned_to, oldest_stored, output_changed;
+    kv_rev revision, through, returned_to, oldest_stored, next_erasure, output_changed;
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
     struct host_warnings warnings;

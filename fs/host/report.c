@@ -107,8 +107,9 @@ static bool has_new_status(const struct report_state *self, const struct gate_st
     const struct host_report *last = &self->built;
     bool has_test_news = (gate->mirror.test && gate->mirror.test != last->tested) ||
                          !is_same_rejection(&self->test_failure, &gate->test_failure);
-    bool has_moved =
-        last->through != position->through || last->oldest_stored != position->oldest_stored;
+    bool has_moved = last->through != position->through ||
+                     last->oldest_stored != position->oldest_stored ||
+                     last->next_erasure != position->next_erasure;
     bool has_new_failure = !is_same_rejection(&last->rejection, &position->rejection) ||
                            strncmp(last->problem, problem_of(gate), sizeof last->problem - 1) != 0;
     bool has_new_warnings = !bytes_equal(host_warnings_bytes(&last->warnings),
@@ -125,6 +126,7 @@ static void build(struct host *host, const struct gate_state *gate,
                                    .revision = position->revision,
                                    .through = position->through,
                                    .oldest_stored = position->oldest_stored,
+                                   .next_erasure = position->next_erasure,
                                    .output_changed = position->output_changed,
                                    .version = PACKAGE_VERSION,
                                    .has_probe = host->options.has_probe,

@@ -159,6 +159,9 @@ void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 
 /* ---- for mark.c, recreate.c, turns.c and save_*.c ---- */
 
+/* Returns true if newest has only stored the content of the image's version again, as an erasure does
+ * to drop overwritten bytes. No save may fail or yield because of that. */
+bool save_has_same_content(const struct image *image, const struct fs_file *newest);
 /* Returns true if the frozen changes in place may be replayed on the version in save->newest.
  * Output becomes an append for that, but follows only appends, also after a lost race. */
 bool save_prepare_merge(struct image *image);

@@ -3,6 +3,12 @@
 #include "fs/open/catch_up.h"
 #include "fs/open/handles.h"
 
+bool save_has_same_content(const struct image *image, const struct fs_file *newest)
+{
+    return newest->generation <= image->file.origin &&
+           newest->attr.st_size == image->file.attr.st_size;
+}
+
 enum successor_kind save_successor(const struct image *image, const struct fs_file *newest)
 {
     const struct open_file *file = image->node->open;
@@ -10,7 +16,7 @@ enum successor_kind save_successor(const struct image *image, const struct fs_fi
      * the late output of orphans, which must not replace a later rewrite even of this host. */
     bool is_own = file->own_last >= newest->origin && image->file.mod_revision >= file->own_first;
     if (newest->mod_revision <= image->file.mod_revision || newest->origin <= image->file.origin ||
-        (is_own && !image->orphans.have_outlived))
+        save_has_same_content(image, newest) || (is_own && !image->orphans.have_outlived))
         return SUCCESSOR_OWN;
     return newest->generation <= image->file.origin ? SUCCESSOR_EXTENDS : SUCCESSOR_DIFFERS;
 }

@@ -1,7 +1,9 @@
 /* A slot for each role, and one for the source. The numbers in their records are le64:
  *
  *     tree    = source digest, setup, host
- *     source  = cluster id, adopted, output_changed, fallback, oldest_stored, is_withheld
+ *     source  = cluster id, adopted, output_changed, fallback, oldest_stored, is_withheld, erasure
+ *
+ * A number that the record lacks at its end is 0.
  */
 #include "fs/sync/accepted.h"
 
@@ -49,6 +51,7 @@ enum err_code accepted_open(struct accepted *self, const char *folder, struct er
     self->fallback = (kv_rev)cursor_le64(&record);
     self->oldest_stored = (kv_rev)cursor_le64(&record);
     self->is_withheld = cursor_le64(&record) != 0;
+    self->erasure = (kv_rev)cursor_le64(&record);
     return ERR_OK;
 }
 
@@ -77,6 +80,7 @@ static struct stored_set encode_source(const struct accepted *self, struct buf *
     buf_append_le64(record, (uint64_t)self->fallback);
     buf_append_le64(record, (uint64_t)self->oldest_stored);
     buf_append_le64(record, self->is_withheld);
+    buf_append_le64(record, (uint64_t)self->erasure);
     return (struct stored_set){self->source, buf_bytes(record)};
 }
 
@@ -165,6 +169,9 @@ void accepted_note_installed(struct accepted *self, const struct accepted_tree *
     bool is_new_source = !is_same_source(&self->trees[TREE_INSTALLED].origin, &tree->origin);
     if (is_new_history)
         self->oldest_stored = self->fallback = 0;
+    /* An erasure before the first installation concerns no copy of this host. */
+    if (!self->output_changed || (is_new_history && how->erasure < self->erasure))
+        self->erasure = how->erasure;
     if (is_new_history || (is_new_source && !accepted_has_files(self, TREE_INSTALLED, tree->files)))
         self->output_changed = how->revision;
     if (is_new_source)

@@ -44,6 +44,7 @@ struct accepted {
     kv_rev output_changed; /* the last revision that changed the tree (host_report.h) */
     kv_rev fallback;       /* of TREE_CONFIRMED */
     kv_rev oldest_stored;  /* as in host_report, at the last scrub; the caller sets it */
+    kv_rev erasure;        /* as in feed_source, at the last scrub or the first installation */
     bool is_withheld;      /* the directory has TREE_CONFIRMED instead; the caller sets it */
     struct stored_sets stored;
 };
@@ -69,8 +70,8 @@ void accepted_propose(struct accepted *self, const struct accepted_tree *tree);
 
 struct tree_installation {
     struct tree_history history;
-    kv_rev revision, fallback; /* of the mirror */
-    bool follows_success;      /* of the hook, on the tree that it replaces */
+    kv_rev revision, fallback, erasure; /* of the mirror */
+    bool follows_success;               /* of the hook, on the tree that it replaces */
 };
 /* Returns true if the revision of how does not follow that of the installed tree. */
 bool accepted_is_new_history(const struct accepted *self, const struct tree_installation *how);

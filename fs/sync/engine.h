@@ -83,7 +83,7 @@ struct engine_input {
     uint64_t change_count;
     kv_time adopted; /* of its source */
     struct engine_position durable;
-    kv_rev fallback, scrubbed, oldest_stored;
+    kv_rev fallback, scrubbed, erasure, oldest_stored;
     struct undone_keys undone;
     bool is_on_trial;         /* shown has unconfirmed files */
     bool is_wanted;           /* the source has confirmed shown, and has nothing newer */
@@ -112,6 +112,7 @@ struct engine_state {
     struct engine_position installed; /* revision 0: nothing since the start */
     kv_rev output_changed;            /* as in host_report */
     kv_rev oldest_stored;             /* that of the input, or less */
+    kv_rev erasure;                   /* the last one of the input that it has followed */
     bool is_settled;                  /* shown is installed or has a problem, and nothing runs */
     bool is_stuck;             /* nothing runs, and shown has files that it cannot save (E1) */
     const struct err *problem; /* why the directory is not as it should be, or NULL */

@@ -189,6 +189,7 @@ void engine_end_task(struct engine *engine)
         memcpy(engine->state.exposure, engine->disk.exposure.warning, EXPOSURE_TEXT_SIZE);
         memcpy(engine->state.lockout, engine->disk.lockouts.warning, INSTALLER_WARNING_SIZE);
         engine->state.oldest_stored = engine->disk.accepted.oldest_stored;
+        engine->state.erasure = engine->disk.accepted.erasure;
         update_edited(engine);
         if (engine->task.leaves_garbage && engine->collect_ms == NEVER)
             engine->collect_ms = now_ms(engine) + COLLECT_DELAY_MS;
@@ -216,7 +217,8 @@ static void begin_task(struct engine *engine, enum task kind)
         .side = kind == JUDGING ? SIDE_RECEIVED : SIDE_SHOWN,
         .installation = {.history = {input->durable.cluster_id, input->adopted},
                          .revision = input->durable.revision,
-                         .fallback = input->fallback},
+                         .fallback = input->fallback,
+                         .erasure = input->erasure},
         .oldest_stored = input->oldest_stored,
         .undos = {.keys = input->undone,
                   .since = engine->state.installed.through,
@@ -313,7 +315,8 @@ static void begin_due_task(struct engine *engine)
     /* The cluster has scrubbed data that the engine may still have, and the mirrors have erased
      * it. */
     bool needs_scrub =
-        engine->state.oldest_stored < input->scrubbed && input->scrubbed <= input->oldest_stored;
+        (engine->state.oldest_stored < input->scrubbed || engine->state.erasure < input->erasure) &&
+        input->scrubbed <= input->oldest_stored;
     if (engine->is_leaving) {
         if (may_follow && is_return_due(engine))
             begin_following(engine);

@@ -179,27 +179,25 @@ enum err_code erasure_list_add_all_unused(struct erasure_list *list)
 
 /* Returns false if version has nothing to erase. */
 static bool add_version(struct erasure_list *list, const struct loaded_key *key,
-                        const struct life_version *version, struct loaded_key *payer)
+                        struct life_version *version, struct loaded_key *payer)
 {
     struct listed_version listed = {key, version, payer};
-    if (!version->ended || version->is_erased || !version->stored_size)
+    if (!version->ended || version->is_erased || !version->stored_size || version->is_listed)
         return false;
+    version->is_listed = true;
     buf_append(&list->versions, bytes_of(&listed, sizeof listed));
     payer->version_count += key == payer;
     return true;
 }
 
-enum err_code erasure_list_add_life(struct erasure_list *list, const struct key_life *life)
+enum err_code erasure_list_add_version(struct erasure_list *list, const struct loaded_key *key,
+                                       struct life_version *version, struct loaded_key *payer)
 {
-    enum err_code code = ERR_OK;
-    for (size_t i = 0; i < life->count && !code; i++)
-        if (add_version(list, life->key, &life->versions[i], life->key))
-            code = mark_pieces(list, &life->versions[i], life->key);
-    return code;
+    return add_version(list, key, version, payer) ? mark_pieces(list, version, payer) : ERR_OK;
 }
 
 void erasure_list_add_output(struct erasure_list *list, const struct loaded_key *key,
-                             const struct life_version *version)
+                             struct life_version *version)
 {
     (void)add_version(list, key, version, &list->output);
 }
@@ -217,20 +215,14 @@ static enum err_code add_key(struct erasure_list *list, struct loaded_key *key,
 
 /* ---- released pins ---- */
 
-static int by_first(const void *left, const void *right)
-{
-    return bytes_compare(((const struct key_interval *)left)->first,
-                         ((const struct key_interval *)right)->first);
-}
-
 /* Also drops repetitions. */
 static void sort_intervals(struct buf *intervals)
 {
     struct key_interval *all = (void *)intervals->data;
     size_t count = intervals->size / sizeof *all, kept = 0;
-    qsort(all, count, sizeof *all, by_first);
+    qsort(all, count, sizeof *all, key_interval_compare);
     for (size_t i = 0; i < count; i++)
-        if (!kept || by_first(&all[kept - 1], &all[i]) != 0)
+        if (!kept || key_interval_compare(&all[kept - 1], &all[i]) != 0)
             all[kept++] = all[i];
     intervals->size = kept * sizeof *all;
 }
@@ -326,7 +318,7 @@ static enum err_code spare_shared_pieces(struct erasure_list *list)
     enum err_code code =
         shared_pieces_spare(&list->lives, (struct loaded_key *const *)(void *)list->pieces.data,
                             list->pieces.size / sizeof(struct loaded_key *), &users);
-    for (size_t i = 0; i < users.size / sizeof(struct bytes); i++)
+    for (size_t i = 0; list->names_sharers && i < users.size / sizeof(struct bytes); i++)
         erasure_list_remark(list, ERASURE_SHARED, ((struct bytes *)(void *)users.data)[i],
                             BYTES_EMPTY);
     buf_release(&users);
@@ -398,7 +390,7 @@ static void append_item(struct buf *items, enum erasure_kind kind, const struct 
                                 .key = payer->key,
                                 .version_count = payer->version_count,
                                 .bytes = payer->bytes};
-    if (item.version_count || item.bytes)
+    if (item.version_count || item.bytes || payer->is_earlier_name)
         buf_append(items, bytes_of(&item, sizeof item));
 }
 

@@ -18,16 +18,19 @@ struct erasure_list {
     struct buf remarks;        /* of struct erasure_item */
     struct loaded_key unsaved; /* the payer of pieces that no version uses */
     struct loaded_key output;  /* that of records and notes */
+    bool names_sharers;        /* the plan gets items of ERASURE_SHARED */
 };
 
 void erasure_list_release(struct erasure_list *list);
 
-/* Adds the versions of life, which is taken, that are superseded, and have content. */
-enum err_code erasure_list_add_life(struct erasure_list *list,
-                                    const struct key_life *life) MUST_USE;
+/* Adds a version of key, if it is superseded and has content. payer is the file to which its bytes
+ * count: key itself, or the original of a pin's copy. */
+enum err_code erasure_list_add_version(struct erasure_list *list, const struct loaded_key *key,
+                                       struct life_version *version,
+                                       struct loaded_key *payer) MUST_USE;
 /* Adds a version of a rollout's record, or of the note, which has the output of a command. */
 void erasure_list_add_output(struct erasure_list *list, const struct loaded_key *key,
-                             const struct life_version *version);
+                             struct life_version *version);
 /* Adds all deleted pieces that no version with content uses. */
 enum err_code erasure_list_add_all_unused(struct erasure_list *list) MUST_USE;
 /* Adds what released pins have of the keys in list->intervals, which are equal or apart. */

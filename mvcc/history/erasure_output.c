@@ -16,7 +16,7 @@ struct search {
 /* ---- records ---- */
 
 static enum err_code add_record(struct search *search, const struct loaded_key *key,
-                                const struct life_version *version)
+                                struct life_version *version)
 {
     const struct history_source *source = &search->source;
     struct rollout_record record;

@@ -5,13 +5,15 @@
 
 #include "mvcc/history/erasure_list.h"
 #include "mvcc/history/erasure_output.h"
+#include "mvcc/history/erasure_paths.h"
 #include "mvcc/history/named_copies.h"
 #include "mvcc/history/pins.h"
-#include "mvcc/history/plan.h"
+#include "mvcc/history/published_moves.h"
+#include "mvcc/history/query.h"
 #include "mvcc/history/successor.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/link_rows.h"
-#include "mvcc/index/names_internal.h"
+#include "mvcc/index/pinned.h"
 #include "mvcc/index/system.h"
 #include "proto/base/hash.h"
 
@@ -20,29 +22,57 @@ struct search {
     struct hash_table marks;      /* of struct mark */
     struct history_source source; /* its arena is cleared for each life */
     struct arena *arena;          /* lasts for the search */
-    struct plan_paths paths;      /* none: all keys */
-    struct buf originals;         /* of struct original: their copies are still to be taken */
-    struct buf revisions;         /* of kv_rev: those that have changed their files */
+    struct erasure_paths paths;
+    struct buf originals; /* of struct original: their copies are still to be taken */
+    struct buf revisions; /* of kv_rev: those that have changed their files */
+    struct buf remarks;   /* of struct remark */
+    struct buf pins;      /* of struct bytes: how the found copies of existing pins begin */
+};
+
+/* A remark that holds unless the search takes life later on. */
+struct remark {
+    enum erasure_kind kind;
+    struct bytes key, other;
+    const struct key_life *life;
 };
 
 static bool is_in_paths(const struct search *search, struct bytes key)
 {
-    struct history_scope scope = {HISTORY_TREE, key};
-    while (scope.kind != HISTORY_EVERYTHING &&
-           !plan_paths_contain(&search->paths, scope.key, false))
-        scope = history_parent_of(scope.key);
-    return scope.kind != HISTORY_EVERYTHING || !search->paths.count;
+    return erasure_paths_contain(&search->paths, key);
 }
 
-static struct bytes with_suffix(struct arena *arena, struct bytes key, char suffix)
+static bool has_content(const struct life_version *version)
 {
-    return name_joined(arena, key, bytes_of(&suffix, 1));
+    return version->stored_size && !version->is_erased;
 }
 
-/* "0" is the character after "/". */
-static struct key_interval interval_below(struct arena *arena, struct bytes key)
+static bool has_old_version(const struct key_life *life)
 {
-    return (struct key_interval){with_suffix(arena, key, '/'), with_suffix(arena, key, '0')};
+    for (size_t i = 0; i < life->count; i++)
+        if (life->versions[i].ended && has_content(&life->versions[i]))
+            return true;
+    return false;
+}
+
+/* The keys of remark last for the search. */
+static void add_remark(struct search *search, struct remark remark)
+{
+    buf_append(&search->remarks, bytes_of(&remark, sizeof remark));
+}
+
+/* Names a deleted file that only may belong to the paths. */
+static void remark_on_similar(struct search *search, const struct key_life *life)
+{
+    if (life && !is_in_paths(search, life->key->key) && has_old_version(life))
+        add_remark(search, (struct remark){ERASURE_SIMILAR, life->key->key, .life = life});
+}
+
+static void list_remarks(struct search *search)
+{
+    const struct remark *remarks = (const void *)search->remarks.data;
+    for (size_t i = 0; i < search->remarks.size / sizeof *remarks; i++)
+        if (!remarks[i].life->is_taken)
+            erasure_list_remark(&search->list, remarks[i].kind, remarks[i].key, remarks[i].other);
 }
 
 /* ---- the hard links that a file has lost ----
@@ -57,6 +87,7 @@ struct mark {
     uint64_t file_id;
     bool is_done;
     struct ended *ended;
+    struct published_moves *moves; /* of the revision; NULL: not loaded */
 };
 
 /* A name that the revision has removed. */
@@ -177,6 +208,52 @@ static enum err_code take_lost_links(struct search *search, const struct key_lif
     return code;
 }
 
+/* ---- renames that came through a publish ---- */
+
+/* Finds the file of life among those of revision, which has begun or ended it. *ret may be NULL. */
+static enum err_code find_published(struct search *search, const struct key_life *life,
+                                    kv_rev revision, struct published_file **ret)
+{
+    struct mark *mark = mark_of(search, revision, 0);
+    enum err_code code = ERR_OK;
+    if (!mark->moves) {
+        mark->moves = ARENA_NEW(search->arena, struct published_moves);
+        code = published_moves_load(&search->source, revision, search->arena, mark->moves);
+    }
+    *ret = code ? NULL : published_moves_find(mark->moves, life->key->key);
+    return code;
+}
+
+/* *ret is NULL if key has no life at revision. */
+static enum err_code load_life(struct search *search, struct bytes key, kv_rev revision,
+                               struct key_life **ret)
+{
+    struct loaded_key *loaded;
+    enum err_code code = lives_load(&search->list.lives, key, &loaded);
+    *ret = code ? NULL : lives_find_at(loaded, revision);
+    return code;
+}
+
+/* If several deleted files had the content of life, they are only named. */
+static enum err_code find_published_name(struct search *search, const struct key_life *life,
+                                         struct bytes *ret)
+{
+    struct published_file *file;
+    enum err_code code = find_published(search, life, life->first, &file);
+    if (file && file->partner)
+        *ret = file->partner->key;
+    if (!file || file->partner || !file->equals || file->equals->is_marked)
+        return code;
+    file->equals->is_marked = true;
+    for (size_t i = 0; i < file->equal_count && !code; i++) {
+        struct key_life *deleted = NULL;
+        if (file->equals[i].role == PUBLISHED_DELETED)
+            code = load_life(search, file->equals[i].key, life->first - 1, &deleted);
+        remark_on_similar(search, deleted);
+    }
+    return code;
+}
+
 /* ---- taking lives ---- */
 
 static struct bytes stored_key(struct search *search, struct bytes name, enum kv_life kind)
@@ -197,33 +274,49 @@ static enum err_code find_successor(struct search *search, const struct key_life
     return successor_find(&search->source, &lookup, ret);
 }
 
-/* Finds where the file of life has ended up. *ret is empty if that is in the paths, or if the file
- * was deleted here. It is also empty if the file was only moved aside; that life is then taken. */
+/* Finds the life in which the file of life has ended up. *ret is NULL if that is in the paths, or if
+ * the file was deleted here. It is also NULL if the file was only moved aside; that life is then
+ * taken. */
 static enum err_code find_destination(struct search *search, const struct key_life *life,
-                                      struct bytes *ret)
+                                      struct key_life **ret)
 {
     enum kv_life kind;
     struct bytes name = life_name(life, &kind), next;
     struct kv_name moved, replaced;
-    struct loaded_key *key;
-    *ret = BYTES_EMPTY;
+    struct published_file *file = NULL;
+    *ret = NULL;
     enum err_code code = life_find_next_name(&search->source, life, &next);
+    if (!code && !next.size && kind == KV_LIFE_VALUE)
+        code = find_published(search, life, life->last + 1, &file);
+    if (file && file->partner && !is_in_paths(search, file->partner->key))
+        return load_life(search, file->partner->key, life->last + 1, ret);
     if (code || !next.size || is_in_paths(search, next))
         return code;
     code = find_successor(search, life, &moved);
-    if (code || !moved.successor_revision || is_in_paths(search, moved.successor) ||
-        (code = lives_load(&search->list.lives, stored_key(search, moved.successor, kind), &key)))
+    if (code || !moved.successor_revision || is_in_paths(search, moved.successor))
         return code;
-    struct key_life *last = lives_find_at(key, moved.successor_revision);
-    *ret = moved.successor;
-    if (!last || life_is_current(last) || (code = find_successor(search, last, &replaced)))
+    code =
+        load_life(search, stored_key(search, moved.successor, kind), moved.successor_revision, ret);
+    if (!*ret || life_is_current(*ret) || (code = find_successor(search, *ret, &replaced)))
         return code;
     if (replaced.successor.size &&
         (bytes_equal(replaced.successor, name) || is_in_paths(search, replaced.successor))) {
-        lives_take(&search->list.lives, last);
-        *ret = BYTES_EMPTY;
+        lives_take(&search->list.lives, *ret);
+        *ret = NULL;
     }
     return ERR_OK;
+}
+
+/* Takes life if it has ended, and has not moved elsewhere. */
+static enum err_code take_unless_moved(struct search *search, struct key_life *life)
+{
+    struct key_life *destination;
+    if (life->is_taken || life_is_current(life))
+        return ERR_OK;
+    enum err_code code = find_destination(search, life, &destination);
+    if (!code && !destination)
+        lives_take(&search->list.lives, life);
+    return code;
 }
 
 /* Takes the deleted lives of key that began up to the revision until, unless they have moved
@@ -232,15 +325,8 @@ static enum err_code take_deleted(struct search *search, struct loaded_key *key,
 {
     enum err_code code = ERR_OK;
     for (; !code && key->examined < key->count && key->lives[key->examined].first <= until;
-         key->examined++) {
-        struct key_life *life = &key->lives[key->examined];
-        struct bytes destination;
-        if (life->is_taken || life_is_current(life))
-            continue;
-        code = find_destination(search, life, &destination);
-        if (!code && !destination.size)
-            lives_take(&search->list.lives, life);
-    }
+         key->examined++)
+        code = take_unless_moved(search, &key->lives[key->examined]);
     return code;
 }
 
@@ -268,8 +354,8 @@ static enum err_code take_tree(struct search *search, struct bytes name, kv_rev 
     struct arena *arena = search->source.arena;
     struct bytes folder = part_key(PART_DIRECTORY, name, arena);
     const struct key_interval intervals[] = {
-        key_interval_of(arena, name), interval_below(arena, name), key_interval_of(arena, folder),
-        interval_below(arena, folder)};
+        key_interval_of(arena, name), key_interval_below(arena, name),
+        key_interval_of(arena, folder), key_interval_below(arena, folder)};
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++)
         code = take_interval(search, intervals[i], until);
@@ -278,16 +364,57 @@ static enum err_code take_tree(struct search *search, struct bytes name, kv_rev 
 
 /* ---- backup, swap and temporary files ---- */
 
+/* *ret is zeroed if revision has no note. */
+static enum err_code read_note(const struct history_source *source, kv_rev revision,
+                               struct note *ret)
+{
+    struct history_point point = {.revision = revision};
+    enum err_code code = revision > source->floor ? history_read_note(source, &point) : ERR_OK;
+    if (!note_decode(point.note, source->arena, ret))
+        *ret = (struct note){0};
+    return code;
+}
+
+/* Finds out whether the process that has created the file of life has also deleted it. */
+static enum err_code test_temporary(const struct history_source *source,
+                                    const struct key_life *life, bool *ret)
+{
+    struct note first, last;
+    enum err_code code = read_note(source, life->first, &first);
+    if (!code)
+        code = read_note(source, life->last + 1, &last);
+    *ret = !code && first.author.process && first.author.process == last.author.process &&
+           first.author.session == last.author.session && bytes_equal(first.host, last.host);
+    return code;
+}
+
+/* A name such as ".env.docker" may be a temporary file of ".env", or a file of its own. */
+static enum err_code take_uncertain(struct search *search, struct loaded_key *key, kv_rev until)
+{
+    enum err_code code = ERR_OK;
+    for (size_t *i = &key->examined_as_copy;
+         !code && *i < key->count && key->lives[*i].first <= until; (*i)++) {
+        bool is_temporary;
+        arena_clear(search->source.arena);
+        code = test_temporary(&search->source, &key->lives[*i], &is_temporary);
+        if (is_temporary)
+            code = take_unless_moved(search, &key->lives[*i]);
+        else
+            remark_on_similar(search, &key->lives[*i]);
+    }
+    return code;
+}
+
 static enum err_code take_copy(void *context, struct loaded_key *key, kv_rev until)
 {
     struct search *search = context;
+    const struct key_life *current = lives_have_current(key) ? &key->lives[key->count - 1] : NULL;
     arena_clear(search->source.arena);
-    if (!lives_have_current(key))
-        return take_deleted(search, key, until);
     if (!named_copy_is_certain(key->key))
-        return ERR_OK;
-    if (key->lives[key->count - 1].first <= until && !is_in_paths(search, key->key))
-        erasure_list_remark(&search->list, ERASURE_COPY, key->key, BYTES_EMPTY);
+        return current ? ERR_OK : take_uncertain(search, key, until);
+    if (current && current->first <= until &&
+        (has_content(current->versions) || has_old_version(current)))
+        add_remark(search, (struct remark){ERASURE_COPY, key->key, .life = current});
     return take_deleted(search, key, until);
 }
 
@@ -317,6 +444,8 @@ static enum err_code take_predecessor(struct search *search, const struct key_li
     kv_rev until = life->first - 1;
     (void)life_name(life, &kind);
     enum err_code code = life_find_previous_name(&search->source, life, &previous);
+    if (!code && !previous.size && kind == KV_LIFE_VALUE)
+        code = find_published_name(search, life, &previous);
     if (code || !previous.size || is_in_paths(search, previous) ||
         (code = lives_take_ended(&search->list.lives, stored_key(search, previous, kind), until,
                                  &key)))
@@ -327,7 +456,7 @@ static enum err_code take_predecessor(struct search *search, const struct key_li
     return take_deleted(search, key, until);
 }
 
-/* Remarks on the names that a current file has outside the paths. */
+/* Remarks on the names outside the paths under which a current file has old versions. */
 static enum err_code remark_on_links(struct search *search, const struct key_life *life)
 {
     const struct history_source *source = &search->source;
@@ -338,20 +467,26 @@ static enum err_code remark_on_links(struct search *search, const struct key_lif
     if (!code && tree_side_has_links(&side))
         code = link_rows_list(source->view, side.state.meta.file_id, source->arena, &names, &count,
                               source->err);
-    for (uint32_t i = 0; i < count && !code; i++)
+    for (uint32_t i = 0; i < count && !code; i++) {
+        struct key_life *link = NULL;
         if (!is_in_paths(search, names[i]))
-            erasure_list_remark(&search->list, ERASURE_LINKED, life->key->key, names[i]);
+            code = load_life(search, names[i], life->last, &link);
+        if (link && has_old_version(link))
+            add_remark(search,
+                       (struct remark){ERASURE_LINKED, life->key->key, link->key->key, link});
+    }
     return code;
 }
 
+/* The oldest version of a destination has what was moved there. */
 static enum err_code remark_if_outside(struct search *search, const struct key_life *life)
 {
-    struct bytes destination;
+    struct key_life *moved;
     if (life_is_current(life))
         return life->count > 1 ? remark_on_links(search, life) : ERR_OK;
-    enum err_code code = find_destination(search, life, &destination);
-    if (!code && destination.size)
-        erasure_list_remark(&search->list, ERASURE_MOVED, life->key->key, destination);
+    enum err_code code = find_destination(search, life, &moved);
+    if (!code && moved && has_content(&moved->versions[moved->count - 1]))
+        add_remark(search, (struct remark){ERASURE_MOVED, life->key->key, moved->key->key, moved});
     return code;
 }
 
@@ -371,10 +506,13 @@ static enum err_code expand(struct search *search, const struct key_life *life, 
     } else if (has_outside) {
         struct key_interval keys = key_interval_of(search->arena, name);
         buf_append(&search->list.intervals, bytes_of(&keys, sizeof keys));
+        life->key->is_earlier_name = true;
     }
     if (!code && has_outside)
         code = take_lost_links(search, life);
-    return code ? code : erasure_list_add_life(&search->list, life);
+    for (size_t i = 0; i < life->count && !code; i++)
+        code = erasure_list_add_version(&search->list, life->key, &life->versions[i], life->key);
+    return code;
 }
 
 static enum err_code expand_all(struct search *search)
@@ -392,70 +530,102 @@ static enum err_code expand_all(struct search *search)
 
 /* ---- the paths ---- */
 
-static enum err_code take_everything(struct search *search)
+static enum err_code take_paths(struct search *search)
 {
-    struct bytes system = bytes_of(KV_SYSTEM_PREFIX, sizeof KV_SYSTEM_PREFIX - 2);
-    struct key_interval gap = interval_below(search->arena, system);
-    const struct key_interval intervals[] = {{.end = gap.first}, {.first = gap.end}};
+    const struct erasure_paths *all = &search->paths;
+    const struct plan_paths *paths = &all->paths;
+    enum err_code code = erasure_paths_check(&search->source, all);
+    buf_append(&search->list.intervals,
+               bytes_of(all->intervals, all->interval_count * sizeof *all->intervals));
+    for (size_t i = 0; !paths->count && i < all->interval_count && !code; i++)
+        code = take_interval(search, all->intervals[i], 0);
+    for (size_t i = 0; i < paths->count && !code; i++) {
+        code = take_tree(search, paths->items[i].key, 0);
+        note_original(search, paths->items[i].key, search->source.newest);
+    }
+    if (!code)
+        code = take_copies(search);
+    if (!code)
+        code = expand_all(search);
+    list_remarks(search);
+    search->list.names_sharers = true;
+    return code ? code : erasure_list_add_copies(&search->list);
+}
+
+/* ---- the versions that a search has found ---- */
+
+static void note_pin(struct search *search, struct bytes copy)
+{
+    const struct bytes *spaces = (const void *)search->pins.data;
+    size_t count = search->pins.size / sizeof *spaces;
+    struct bytes space = bytes_of(copy.data, PIN_SPACE_SIZE);
+    if (!count || !bytes_equal(spaces[count - 1], space))
+        buf_append(&search->pins, bytes_of(&space, sizeof space));
+}
+
+static enum err_code take_found_version(struct search *search, const struct erasure_version *found)
+{
+    struct bytes copied = pin_copied_key(found->key);
+    struct loaded_key *key, *payer;
+    enum err_code code = lives_load(&search->list.lives, found->key, &key);
+    struct life_version *version =
+        code ? NULL : lives_find_version(key, (struct revision){found->main, found->sub});
+    if (!version)
+        return code;
+    if (!version->ended && copied.size)
+        note_pin(search, key->key);
+    else if (!version->ended)
+        erasure_list_remark(&search->list, ERASURE_CURRENT, key->key, BYTES_EMPTY);
+    buf_append(&search->revisions, bytes_of(&version->mod.main, sizeof(kv_rev)));
+    buf_append(&search->revisions, bytes_of(&version->ended, sizeof(kv_rev)));
+    code = lives_load(&search->list.lives, copied.size ? copied : key->key, &payer);
+    return code ? code : erasure_list_add_version(&search->list, key, version, payer);
+}
+
+static enum err_code take_found(struct search *search, struct bytes versions)
+{
+    struct erasure_cursor cursor = {.list = cursor_of(versions)};
     enum err_code code = ERR_OK;
-    buf_append(&search->list.intervals, bytes_of(intervals, sizeof intervals));
-    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++)
-        code = take_interval(search, intervals[i], 0);
+    while (!code && erasure_cursor_next(&cursor))
+        code = take_found_version(search, &cursor.version);
+    if (!code && cursor.list.failed)
+        return err_set(search->source.err, ERR_INVALID, "the list of versions is malformed");
     return code;
 }
 
-static enum err_code take_path(struct search *search, struct bytes path)
+static bool has_found_copy(const struct search *search, const struct history_pin *pin)
 {
-    size_t before = search->list.lives.taken_count;
-    struct history_scope parent = history_parent_of(path);
-    if (system_is_inside(with_suffix(search->arena, path, '/')))
-        return err_set(search->source.err, ERR_INVALID, "\"%s\" contains no files",
-                       KV_SYSTEM_PREFIX);
-    if (parent.kind != HISTORY_EVERYTHING && is_in_paths(search, parent.key))
-        return ERR_OK;
-    const struct key_interval intervals[] = {key_interval_of(search->arena, path),
-                                             interval_below(search->arena, path)};
-    enum err_code code = take_tree(search, path, 0);
-    bool has_history = before != search->list.lives.taken_count || !path.size;
-    buf_append(&search->list.intervals, bytes_of(intervals, sizeof intervals));
-    for (size_t i = 0; i < ARRAY_COUNT(intervals) && !code; i++)
-        code = erasure_list_find_copy(&search->list, intervals[i], &has_history);
-    if (code || has_history)
-        return code;
-    return err_set(search->source.err, ERR_NOT_FOUND, "\"%.*s\" has no history", (int)path.size,
-                   (const char *)path.data);
-}
-
-static enum err_code take_paths(struct search *search)
-{
-    const struct plan_paths *paths = &search->paths;
-    enum err_code code = paths->count ? ERR_OK : take_everything(search);
-    for (size_t i = 0; i < paths->count && !code; i++)
-        code = take_path(search, paths->items[i].key);
-    for (size_t i = 0; i < paths->count && !code; i++)
-        note_original(search, paths->items[i].key, search->source.newest);
-    return code ? code : take_copies(search);
+    const struct bytes *spaces = (const void *)search->pins.data;
+    struct buf space = {0};
+    bool is_found = false;
+    pin_space_append(&space, pin->revision - KV_PIN_BASE);
+    for (size_t i = 0; i < search->pins.size / sizeof *spaces && !is_found; i++)
+        is_found = bytes_equal(spaces[i], buf_bytes(&space));
+    buf_release(&space);
+    return is_found;
 }
 
 /* ---- other places ---- */
 
 static bool overlaps_paths(void *context, const struct history_scope *folder)
 {
-    const struct search *search = context;
-    for (size_t i = 0; i < search->paths.count; i++)
-        if (history_scope_contains(folder, search->paths.items[i].key))
-            return true;
-    return is_in_paths(search, folder->key);
+    return erasure_paths_overlap(context, folder);
 }
 
-/* Finds out whether pin has other content for key than the current one. */
-static enum err_code compare_copy(struct search *search, kv_rev pin, struct bytes key, bool *ret)
+/* Finds out whether pin has other content for key than the current one. It does not count if an
+ * earlier name, such as "upload.tmp", was that of another file when the pin was made. */
+static enum err_code compare_copy(struct search *search, const struct history_pin *pin,
+                                  struct bytes key, bool *ret)
 {
     const struct history_source *source = &search->source;
+    const struct loaded_key *loaded = lives_find(&search->list.lives, key);
+    const struct key_life *life = loaded ? lives_find_at(loaded, pin->source) : NULL;
     struct tree_side pinned, current;
     unsigned aspects = 0;
+    if (life && !life->is_taken)
+        return ERR_OK;
     arena_clear(source->arena);
-    enum err_code code = tree_side_at(source, key, pin, false, &pinned);
+    enum err_code code = tree_side_at(source, key, pin->revision, false, &pinned);
     if (!code)
         code = tree_side_at(source, key, source->newest, false, &current);
     if (!code)
@@ -477,7 +647,7 @@ static enum err_code has_old_content(struct search *search, const struct history
                       interval->end.size ? interval->end : BYTES_LITERAL("\0"), pin->revision);
     while (!code && !*ret && !(code = index_cursor_next(&copies, search->source.err)) &&
            copies.found)
-        code = compare_copy(search, pin->revision, index_cursor_key(&copies), ret);
+        code = compare_copy(search, pin, index_cursor_key(&copies), ret);
     index_cursor_release(&copies);
     return code;
 }
@@ -492,7 +662,7 @@ static enum err_code find_pins(struct search *search, const struct history_sourc
     size_t all = ret->count;
     ret->count = 0;
     for (const struct history_pin *pin = ret->pins; !code && all--; pin++) {
-        bool is_old = false;
+        bool is_old = has_found_copy(search, pin);
         for (size_t i = 0; i < count && !is_old && !code; i++)
             code = has_old_content(search, pin, &intervals[i], &is_old);
         if (is_old)
@@ -502,16 +672,6 @@ static enum err_code find_pins(struct search *search, const struct history_sourc
 }
 
 /* ---- the whole ---- */
-
-static enum err_code load_paths(const struct history_source *source,
-                                const struct history_query *query, struct plan_paths *ret)
-{
-    if (query->edits.size || query->scope.kind == HISTORY_EVERYTHING)
-        return plan_paths_load(source, query->edits, ret);
-    *ret = (struct plan_paths){ARENA_NEW(source->arena, struct history_edit), 1};
-    ret->items->key = query->scope.key;
-    return ERR_OK;
-}
 
 static enum err_code finish(struct search *search, struct history_result *ret)
 {
@@ -532,23 +692,22 @@ enum err_code erasure_plan_run(const struct history_source *source,
     struct search search = {.list.lives.source = source, .source = *source};
     search.source.arena = &scratch;
     search.arena = &search.list.lives.arena;
-    enum err_code code = load_paths(source, query, &search.paths);
+    enum err_code code = erasure_paths_load(source, query, &search.paths);
     if (!code)
-        code = take_paths(&search);
-    if (!code)
-        code = expand_all(&search);
-    if (!code)
-        code = erasure_list_add_copies(&search.list);
+        code = query->kind == HISTORY_ERASE_PLAN ? take_paths(&search)
+                                                 : take_found(&search, query->versions);
     if (!code)
         code = erasure_list_add_all_unused(&search.list);
     if (!code)
-        code = erasure_output_add(&search.list, &search.revisions, overlaps_paths, &search);
+        code = erasure_output_add(&search.list, &search.revisions, overlaps_paths, &search.paths);
     if (!code)
         code = find_pins(&search, source, ret);
     if (!code)
         code = finish(&search, ret);
     buf_release(&search.originals);
     buf_release(&search.revisions);
+    buf_release(&search.remarks);
+    buf_release(&search.pins);
     hash_table_release(&search.marks);
     erasure_list_release(&search.list);
     arena_release(&scratch);

@@ -8,6 +8,9 @@
  *     it is a hard link of a taken life, and did not outlive it conf -> link
  *     it is deleted, and named after one of these               .conf.swp, conf.bak
  *
+ * A rename may have come through a publish (published_moves.h). If a file of its own could have the
+ * name of a copy (named_copies.h), one process must have both created and deleted it.
+ *
  * These are the versions that the permissions of conf hide (successor.h). The search runs backwards
  * from the paths, so its cost does not depend on the history of other files.
  *
@@ -15,6 +18,8 @@
  * does one whose old versions share pieces with the files (shared_pieces.h). Pieces that no version
  * uses belong to no path, and are always taken. erasure_output.h adds what failed commands have
  * printed.
+ *
+ * HISTORY_ERASE_FOUND_PLAN takes no lives, but only the versions of a search (erasure_search.h).
  */
 #ifndef MVCC_HISTORY_ERASURE_PLAN_H
 #define MVCC_HISTORY_ERASURE_PLAN_H

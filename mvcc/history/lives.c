@@ -1,5 +1,7 @@
 #include "mvcc/history/lives.h"
 
+#include <stdlib.h>
+
 #include "mvcc/history/query.h"
 #include "mvcc/history/successor.h"
 #include "mvcc/index/changes.h"
@@ -58,6 +60,22 @@ struct key_life *lives_find_at(const struct loaded_key *key, kv_rev revision)
     return low < key->count && key->lives[low].first <= revision ? &key->lives[low] : NULL;
 }
 
+static int newest_first(const void *wanted, const void *version)
+{
+    return revision_compare(((const struct life_version *)version)->mod,
+                            *(const struct revision *)wanted);
+}
+
+/* The versions of all lives are one array, newest first (store_lives). */
+struct life_version *lives_find_version(const struct loaded_key *key, struct revision mod)
+{
+    if (!key->count)
+        return NULL;
+    struct life_version *newest = key->lives[key->count - 1].versions;
+    size_t count = (size_t)(key->lives[0].versions - newest) + key->lives[0].count;
+    return bsearch(&mod, newest, count, sizeof *newest, newest_first);
+}
+
 void lives_take(struct lives *lives, struct key_life *life)
 {
     if (life->is_taken)
@@ -65,7 +83,6 @@ void lives_take(struct lives *lives, struct key_life *life)
     life->is_taken = true;
     *(lives->queue ? &lives->queue_end->next_taken : &lives->queue) = life;
     lives->queue_end = life;
-    lives->taken_count++;
 }
 
 enum err_code lives_take_ended(struct lives *lives, struct bytes key, kv_rev revision,
@@ -145,6 +162,19 @@ struct key_interval key_interval_of(struct arena *arena, struct bytes key)
     return (struct key_interval){bytes_of(end.data, key.size), end};
 }
 
+/* "0" is the character after "/". */
+struct key_interval key_interval_below(struct arena *arena, struct bytes key)
+{
+    return (struct key_interval){name_joined(arena, key, BYTES_LITERAL("/")),
+                                 name_joined(arena, key, BYTES_LITERAL("0"))};
+}
+
+int key_interval_compare(const void *left, const void *right)
+{
+    return bytes_compare(((const struct key_interval *)left)->first,
+                         ((const struct key_interval *)right)->first);
+}
+
 /* Reads the row under the iterator. cursor->key is empty after the last one. */
 static enum err_code read_row(struct key_cursor *cursor)
 {
@@ -218,9 +248,9 @@ static enum err_code read_versions(struct key_cursor *cursor, struct loaded_key 
          code = key_cursor_next_row(cursor)) {
         struct head head = cursor->head;
         kv_rev ended = newer.mod.main;
-        struct life_version version = {head.mod,       head.place,     stored_size(&head),
-                                       ended,          head.is_inline, head.list_size > 0,
-                                       head.is_erased, head.lease != 0};
+        struct life_version version = {head.mod,       head.place,      stored_size(&head),
+                                       ended,          head.is_inline,  head.list_size > 0,
+                                       head.is_erased, head.lease != 0, false};
         struct key_life life = {
             .key = key, .first = head.create_revision, .last = ended ? ended - 1 : source->newest};
         if (!head.is_tombstone && (!ended || ended > source->floor)) {

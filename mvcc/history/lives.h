@@ -11,13 +11,14 @@ struct life_version {
     uint64_t stored_size;
     kv_rev ended; /* the revision that has superseded it; 0: it is current */
     bool is_inline, is_list, is_erased, has_lease;
+    bool is_listed; /* by an erasure */
 };
 
 /* The versions of a key from its creation to its deletion. */
 struct key_life {
     struct loaded_key *key;
     kv_rev first, last; /* the revisions at which it exists; none if one revision has done both */
-    const struct life_version *versions; /* newest first */
+    struct life_version *versions; /* newest first */
     size_t count;
     bool is_taken;  /* by an erasure */
     bool is_spared; /* of a piece: a version that stays uses it */
@@ -30,7 +31,8 @@ struct loaded_key {
     struct key_life *lives; /* oldest first */
     size_t count;
 
-    size_t examined;               /* the first lives */
+    size_t examined, examined_as_copy; /* the first lives */
+    bool is_earlier_name;
     uint64_t version_count, bytes; /* as in erasure_item */
     struct loaded_key *payer; /* of a piece: a file that has used it; with an empty key, none */
     bool is_base;             /* of a piece: it holds a list */
@@ -42,7 +44,6 @@ struct lives {
     struct hash_table keys;
     struct arena arena;
     struct key_life *queue, *queue_end; /* taken, and not yet returned by lives_next_taken */
-    size_t taken_count;
 };
 
 void lives_release(struct lives *lives);
@@ -52,6 +53,8 @@ enum err_code lives_load(struct lives *lives, struct bytes key, struct loaded_ke
 struct loaded_key *lives_find(const struct lives *lives, struct bytes key);
 /* Returns the life that exists at revision, or NULL. */
 struct key_life *lives_find_at(const struct loaded_key *key, kv_rev revision);
+/* Returns that very version, or NULL. */
+struct life_version *lives_find_version(const struct loaded_key *key, struct revision mod);
 
 /* Marks life as taken and queues it, unless it is taken already. */
 void lives_take(struct lives *lives, struct key_life *life);
@@ -89,6 +92,10 @@ struct key_interval {
 
 /* Returns the interval that has only key, in arena. */
 struct key_interval key_interval_of(struct arena *arena, struct bytes key);
+/* Returns the interval of the keys that begin with key and "/", in arena. */
+struct key_interval key_interval_below(struct arena *arena, struct bytes key);
+/* For qsort: compares the first keys. */
+int key_interval_compare(const void *left, const void *right);
 
 /* Visits every key that has a version or a tombstone. Zeroed memory with lives stands before all
  * keys. */

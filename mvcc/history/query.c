@@ -2,10 +2,12 @@
 
 #include "mvcc/history/effect.h"
 #include "mvcc/history/erasure_plan.h"
+#include "mvcc/history/erasure_search.h"
 #include "mvcc/history/events.h"
 #include "mvcc/history/feed.h"
 #include "mvcc/history/folder.h"
 #include "mvcc/history/pins.h"
+#include "mvcc/history/published_moves.h"
 #include "mvcc/history/runs.h"
 #include "mvcc/history/times.h"
 #include "mvcc/history/undo.h"
@@ -88,6 +90,43 @@ enum err_code history_read_note(const struct history_source *source, struct hist
     return code;
 }
 
+static enum err_code add_published_move(const struct history_source *source, struct bytes key,
+                                        struct history_point *point)
+{
+    struct arena arena = {0};
+    struct published_moves moves;
+    struct buf note = {0};
+    enum err_code code = published_moves_load(source, point->revision, &arena, &moves);
+    const struct published_file *file = code ? NULL : published_moves_find(&moves, key);
+    if (file && file->partner) {
+        struct note_rename rename = {.from = file->partner->key, .to = key};
+        buf_append(&note, point->note);
+        note_encode(&(struct note){.renames = &rename, .rename_count = 1}, &note);
+        point->note = arena_copy(source->arena, buf_bytes(&note));
+    }
+    buf_release(&note);
+    arena_release(&arena);
+    return code;
+}
+
+/* Tries each point that has created the file at key. That needs one read for each of its lives. */
+static enum err_code add_published_moves(const struct history_source *source, struct bytes key,
+                                         struct history_result *ret)
+{
+    kv_rev created = INT64_MAX; /* or deleted: what head describes has begun then */
+    struct head head = {0};
+    enum err_code code = ERR_OK;
+    for (struct history_point *point = ret->points; !code && point < ret->points + ret->count;
+         point++) {
+        if (point->revision < created &&
+            !(code = index_newest(source->view, key, point->revision, &head, source->err)))
+            created = head.is_tombstone ? head.mod.main : head.create_revision;
+        if (!code && point->revision == created && !head.is_tombstone)
+            code = add_published_move(source, key, point);
+    }
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
 static enum err_code run_log(const struct history_source *source, const struct history_query *query,
                              struct history_result *ret)
 {
@@ -105,6 +144,8 @@ static enum err_code run_log(const struct history_source *source, const struct h
         }
     }
     note_reader_release(&notes);
+    if (!code && query->want_published_moves && query->scope.key.size)
+        code = add_published_moves(source, query->scope.key, ret);
     CHECK(code || !ret->next || ret->next < start);
     return code ? code : effect_test_traits(source, query, ret);
 }
@@ -288,7 +329,10 @@ enum err_code history_query_run(const struct history_source *source,
     case HISTORY_EFFECTS:
         return runs_read(source, query, ret);
     case HISTORY_ERASE_PLAN:
+    case HISTORY_ERASE_FOUND_PLAN:
         return erasure_plan_run(source, query, ret);
+    case HISTORY_ERASE_SEARCH:
+        return erasure_search_run(source, query, ret);
     case HISTORY_PINS:
         break;
     }

@@ -186,8 +186,8 @@ static bool may_use(const struct search *search, struct bytes key, const struct 
         ended <= search->lives->source->floor)
         return false;
     const struct loaded_key *loaded = lives_find(search->lives, key);
-    const struct key_life *life = loaded ? lives_find_at(loaded, head->mod.main) : NULL;
-    return !life || !life->is_taken;
+    const struct life_version *version = loaded ? lives_find_version(loaded, head->mod) : NULL;
+    return !version || !version->is_listed;
 }
 
 static enum err_code spare_key(struct search *search, struct key_cursor *cursor, struct bytes key)

@@ -10,8 +10,8 @@
 
 #include "mvcc/history/lives.h"
 
-/* Sets is_spared of each life of the deleted pieces in which a readable version uses them whose own
- * life is not taken. Appends the keys of such versions to ret_users, as struct bytes in the arena of
+/* Sets is_spared of each life of the deleted pieces in which a readable version uses them that is
+ * not listed. Appends the keys of such versions to ret_users, as struct bytes in the arena of
  * lives, unless the pieces have no file as their payer. A released pin, which only open files
  * still read, spares only such pieces. */
 enum err_code shared_pieces_spare(struct lives *lives, struct loaded_key *const *pieces,

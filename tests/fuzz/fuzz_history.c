@@ -43,7 +43,7 @@ static void check_erasure_list(struct bytes from)
 {
     struct erasure_cursor whole = {.list = cursor_of(from)}, cut = whole;
     struct buf entry = {0};
-    while (erasure_cursor_take(&cut, &entry)) {
+    while (erasure_cursor_take(&cut, ERASURE_VERSIONS_MAX, &entry)) {
         CHECK(erasure_list_fits_entry(buf_bytes(&entry)));
         for (struct erasure_cursor part = {.list = cursor_of(buf_bytes(&entry))};
              erasure_cursor_next(&part);) {

@@ -493,7 +493,8 @@ static enum err_code read_page(struct change_log *log, struct err *err)
                                   .revision = log->next,
                                   .limit = log->page_size,
                                   .tested_traits = needed_traits(&log->filter),
-                                  .want_notes = true};
+                                  .want_notes = true,
+                                  .want_published_moves = true};
     enum err_code code = client_query_history(log->client, &query, &result, err);
     if (code != ERR_OK)
         return code;

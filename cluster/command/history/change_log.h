@@ -1,7 +1,8 @@
 /* The log of a file or folder as data: its revisions, newest first, with authors and changes.
  *
- * The log follows the scope to its earlier name when it, or a folder above it, was renamed. It
- * recognises the two ways in which editors save by rename, and reports them as a modification:
+ * The log follows the scope to its earlier name when it, or a folder above it, was renamed, and
+ * a file also when a publish has renamed it (mvcc/history/published_moves.h). It recognises the two
+ * ways in which editors save by rename, and reports them as a modification:
  *
  *     write tmp; rename tmp f           The log of f stays with f.
  *     rename f f~; write f; delete f~   The change is relative to f before the rename.

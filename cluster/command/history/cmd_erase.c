@@ -1,62 +1,138 @@
 /* concordfs erase: drops the content of the old versions of some files, and scrubs the disks. The
- * member chooses the versions (mvcc/history/erasure_plan.h). */
-#include <inttypes.h>
+ * member chooses the versions, by their files (mvcc/history/erasure_plan.h) or by their content
+ * (mvcc/history/erasure_search.h). */
+#include <errno.h>
 #include <stdlib.h>
 
+#include "cluster/command/flags.h"
 #include "cluster/command/history/commands.h"
+#include "cluster/command/history/erase_report.h"
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/path_slips.h"
+#include "cluster/command/progress.h"
 #include "cluster/command/scrub.h"
 #include "cluster/command/scrub_hosts.h"
 #include "cluster/command/terminal.h"
-#include "proto/base/mem.h"
-#include "proto/base/readable.h"
-#include "proto/erasure.h"
+#include "proto/base/text.h"
 #include "proto/history_edit.h"
 #include "proto/level.h"
 
-#define ASKED_ITEMS_MAX 10 /* shown before the question */
-#define ERASE_IT_TOO "if it has the secret, correct it, and erase that path too"
-
 static const char help[] =
-    "usage: concordfs erase [--dry-run] [--yes] [OPTION..] PATH..\n"
+    "usage: concordfs erase [--containing FILE] [--dry-run] [--yes] [OPTION..] PATH..\n"
     "\n"
-    "Erases the content of all old versions of these files, or of the files below these folders,\n"
-    "from the disks of members and hosts. That includes their earlier names, and their deleted\n"
-    "temporary, backup and swap files. It cannot be undone.\n"
+    "Erases the content of old versions from the disks of members and hosts. It cannot be undone.\n"
+    "With --containing, it takes those at or below the PATHs that contain a text. Otherwise it "
+    "takes\n"
+    "all of them, with their earlier names and their deleted temporary, backup and swap files.\n"
     "\n"
     "Current files, open files and pins keep their content. Names, attributes, authors and times\n"
-    "stay in the history, and so do all versions of other files. For etcd's clients and for "
-    "hosts,\n"
-    "an erasure is a compaction.\n"
+    "stay in the history, and so do all other versions. For etcd's clients and for hosts, an\n"
+    "erasure is a compaction.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
+    "  concordfs erase --containing - /mnt/cfg       asks for the leaked password\n"
     "  concordfs erase /mnt/cfg/app/db.conf\n"
     "  concordfs erase --dry-run /mnt/cfg | head     what fills the history?\n"
     "\n"
-    "Exit status: 0 done, 1 failed (a member has not finished; repeat the command), 2 usage, 3 a\n"
-    "PATH has no history.\n";
+    "Exit status: 0 the content is gone, 1 failed, or a member, host, pin or file still has it,\n"
+    "2 usage, 3 a PATH has no history.\n";
 
 struct erase_command {
     struct invocation invocation;
-    bool is_dry_run, is_sure;
+    bool is_dry_run, is_sure, ignores_absent;
+    const char *text_file;
     struct history_scope *scopes; /* sorted; none contains another */
     size_t scope_count;
     struct buf paths; /* the same, as edits */
     kv_rev needed;    /* by hosts, as of scrub_hosts_find_needed */
     struct err need;
     struct arena arena;
+
+    /* With --containing: */
+    struct buf text;
+    struct buf versions, unpacked; /* as in erasure_page */
+    kv_rev searched;               /* all versions up to this revision */
 };
 
 static const struct option_row options[] = {
+    {"containing", 0, "FILE",
+     "erase only the versions that contain the text in FILE; \"-\" is standard input",
+     OPTION_TEXT(struct erase_command, text_file)},
     {"dry-run", 'n', NULL, "only list the files, with the space that each frees, largest first",
      OPTION_FLAG(struct erase_command, is_dry_run)},
     {"yes", 'y', NULL, "do not ask", OPTION_FLAG(struct erase_command, is_sure)},
+    {"ignore-absent", 0, NULL, SCRUB_IGNORE_ABSENT_HELP,
+     OPTION_FLAG(struct erase_command, ignores_absent)},
     OPTION_DATA(struct erase_command, invocation.data, INVOCATION_DATA_HELP),
     {0},
 };
 
-/* ---- the plan ---- */
+/* ---- the paths ---- */
+
+static bool has_line(const struct buf *lines, struct bytes line)
+{
+    return lines->size && memmem(lines->data, lines->size, line.data, line.size);
+}
+
+/* Appends a line with the target that the link at key had at revision, unless lines has it already.
+ * A relative target is shown from where the user stands. */
+static void add_target(struct invocation *invocation, struct bytes key, kv_rev revision,
+                       struct buf *lines)
+{
+    struct history_state state;
+    struct buf target = {0}, path = {0}, line = {0};
+    struct err ignored;
+    if (reader_find_file(&invocation->client, key, revision, &state, &ignored) == ERR_OK &&
+        state.exists && state.meta.type == META_SYMLINK &&
+        reader_content(&invocation->client, key, revision, &target, &ignored) == ERR_OK) {
+        if (!bytes_starts_with(buf_bytes(&target), BYTES_LITERAL("/")))
+            location_append_path(&invocation->location, key, &path);
+        path.size = kv_lookup_of(buf_bytes(&path)).directory.size;
+        buf_append(&path, buf_bytes(&target));
+        buf_append(&line, BYTES_LITERAL("  - "));
+        terminal_escape(buf_bytes(&path), TERMINAL_NAME, &line);
+        buf_append_u8(&line, '\n');
+    }
+    if (line.size && !has_line(lines, buf_bytes(&line)))
+        buf_append(lines, buf_bytes(&line));
+    buf_release(&target);
+    buf_release(&path);
+    buf_release(&line);
+}
+
+/* The old versions of a link are only names. After a renewal, the leaked key is an earlier target. */
+static int refuse_link(struct erase_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    struct bytes key = invocation->location.scope.key;
+    struct history_query query = {.kind = HISTORY_LOG, .scope = {HISTORY_FILE, key}};
+    struct history_state state = {0};
+    struct history_result log;
+    struct buf lines = {0};
+    struct err err = {0};
+    if (!key.size)
+        return CMD_OK;
+    enum err_code code = client_query_history(&invocation->client, &query, &log, &err);
+    if (code)
+        return cmd_fail_reading("erase", code, &err);
+    kv_rev *revisions = ARENA_NEW_ARRAY(&command->arena, kv_rev, log.count + 1);
+    for (size_t i = 0; i < log.count; i++)
+        revisions[i] = log.points[i].revision;
+    revisions[log.count] = log.floor;
+    if ((code = reader_find_file(&invocation->client, key, 0, &state, &err)))
+        return cmd_fail_reading("erase", code, &err);
+    if (!state.exists || state.meta.type != META_SYMLINK)
+        return CMD_OK;
+    for (size_t i = 0; i <= log.count; i++)
+        add_target(invocation, key, revisions[i], &lines);
+    invocation_warn(invocation, key,
+                    "is a symbolic link, so nothing was erased. Its targets, newest first:");
+    fprintf(stderr,
+            "%.*sName the file that had the secret, or use --containing with a folder above it.\n",
+            (int)lines.size, lines.size ? (const char *)lines.data : "");
+    buf_release(&lines);
+    return CMD_FAILED;
+}
 
 static int by_key(const void *left, const void *right)
 {
@@ -77,9 +153,8 @@ static int open_paths(struct erase_command *command)
     command->scopes = ARENA_NEW_ARRAY(&command->arena, struct history_scope, (size_t)count);
     for (int i = 0; i < count && status == CMD_OK; i++) {
         status = invocation_open(invocation, invocation->words[i]);
-        if (status != CMD_OK)
+        if (status != CMD_OK || (status = refuse_link(command)) != CMD_OK)
             return status;
-        invocation_warn_of_link(invocation);
         struct history_scope *scope = &command->scopes[command->scope_count++];
         *scope = invocation->location.scope;
         scope->key = arena_copy(&command->arena, scope->key);
@@ -90,170 +165,104 @@ static int open_paths(struct erase_command *command)
     return status;
 }
 
-/* A plan that outlasts the next request. */
-struct plan {
-    struct erasure_plan erasure;
-    struct history_pin *pins;
-    size_t pin_count;
-    bool has_more;
-};
-
-static enum err_code read_plan(struct erase_command *command, struct plan *ret, struct err *err)
+/* Sends query for the paths. ret borrows from the client. */
+static enum err_code ask(struct erase_command *command, struct history_query query,
+                         struct history_result *ret, struct err *err)
 {
-    struct arena *arena = &command->arena;
-    struct history_query query = {.kind = HISTORY_ERASE_PLAN,
-                                  .scope = command->scopes[0],
-                                  .edits = buf_bytes(&command->paths)};
-    struct history_result result;
-    enum err_code code = client_query_history(&command->invocation.client, &query, &result, err);
+    query.scope = command->scopes[0];
+    query.edits = buf_bytes(&command->paths);
+    enum err_code code = client_query_history(&command->invocation.client, &query, ret, err);
     if (code == ERR_NOT_FOUND)
         return err_set(err, code,
                        "%s, so nothing was erased; check its spelling. If its history was "
                        "compacted, \"concordfs compact --scrub 1\" removes that from the disks",
-                       arena_text(arena, bytes_of_text(err->text)));
+                       arena_text(&command->arena, bytes_of_text(err->text)));
     if (code == ERR_INVALID && strstr(err->text, "unknown kind"))
         return err_set(err, ERR_NOT_CAPABLE,
                        "the member runs an older program: upgrade it, or delete the history of all "
                        "files with \"concordfs compact --scrub\"");
-    if (code)
-        return code;
-    *ret = (struct plan){.pins = ARENA_NEW_ARRAY(arena, struct history_pin, result.count),
-                         .pin_count = result.count,
-                         .has_more = result.more};
-    for (size_t i = 0; i < result.count; i++) {
-        ret->pins[i] = result.pins[i];
-        ret->pins[i].name = arena_copy(arena, result.pins[i].name);
-        ret->pins[i].scope.key = arena_copy(arena, result.pins[i].scope.key);
+    return code;
+}
+
+/* ---- the search ---- */
+
+/* Reads a little more than the longest text with a byte order mark and a line end. */
+static enum err_code read_text_file(const char *name, struct buf *ret, struct err *err)
+{
+    const size_t size = HISTORY_TEXT_SIZE_MAX + 8;
+    FILE *file = strcmp(name, "-") == 0 ? stdin : fopen(name, "re");
+    /* No message has the name, because a user may have typed the secret in its place. */
+    if (!file)
+        return err_set_errno(err, errno, "--containing needs a file with the text, or \"-\"");
+    ret->size = fread(buf_extend(ret, size), 1, size, file);
+    int error = ferror(file) ? errno : 0;
+    if (file != stdin)
+        (void)fclose(file);
+    return error ? err_set_errno(err, error, "cannot read the FILE of --containing") : ERR_OK;
+}
+
+static enum err_code read_text(struct erase_command *command, struct err *err)
+{
+    struct buf read = {0};
+    char *typed = NULL;
+    enum err_code code = strcmp(command->text_file, "-") == 0 && flags_has_terminal()
+                             ? flags_ask_password("Text to erase: ", &typed, err)
+                             : read_text_file(command->text_file, &read, err);
+    struct bytes text = typed ? bytes_of_text(typed) : text_skip_bom(buf_bytes(&read));
+    if (text.size && text.data[text.size - 1] == '\n')
+        text.size -= 1 + (text.size > 1 && text.data[text.size - 2] == '\r');
+    buf_assign(&command->text, text);
+    if (!code && !text.size)
+        code = err_set(err, ERR_INVALID, "the text is empty, so nothing was erased");
+    else if (!code && text.size > HISTORY_TEXT_SIZE_MAX)
+        code = err_set(err, ERR_TOO_BIG, "the text is longer than 64 KiB; give one line of it");
+    else if (!code && (bytes_starts_with(text, BYTES_LITERAL("\xff\xfe")) ||
+                       bytes_starts_with(text, BYTES_LITERAL("\xfe\xff"))))
+        code = err_set(err, ERR_INVALID, "the text is UTF-16; save it as UTF-8");
+    buf_release(&read);
+    free(typed);
+    return code;
+}
+
+/* Searches the versions that the last call has not seen. What that one has found among overwritten
+ * bytes becomes an ordinary find: the file was saved again, or it still has the text. */
+static enum err_code search(struct erase_command *command, struct err *err)
+{
+    struct history_query query = {.kind = HISTORY_ERASE_SEARCH,
+                                  .text = buf_bytes(&command->text),
+                                  .revision = command->searched};
+    struct buf bookmark = {0};
+    struct history_result result;
+    struct erasure_page page;
+    uint64_t searched_bytes = 0;
+    enum err_code code;
+    buf_append(&command->versions, buf_bytes(&command->unpacked));
+    while (!(code = ask(command, query, &result, err))) {
+        if (!erasure_page_decode(result.erasure, &page)) {
+            code = err_set(err, ERR_IO, "the member's response is malformed");
+            break;
+        }
+        if (!bookmark.size)
+            command->searched = result.newest;
+        buf_append(&command->versions, page.versions);
+        buf_append(query.revision ? &command->versions : &command->unpacked, page.unpacked);
+        if (!page.bookmark.size)
+            break;
+        buf_assign(&bookmark, page.bookmark);
+        query.bookmark = buf_bytes(&bookmark);
+        progress_show_bytes("searching", searched_bytes += page.searched_bytes, 0);
     }
-    return erasure_plan_decode(arena_copy(arena, result.erasure), arena, &ret->erasure)
-               ? ERR_OK
-               : err_set(err, ERR_IO, "the member's response is malformed");
+    progress_clear();
+    buf_release(&bookmark);
+    return code;
 }
 
-/* ---- output ---- */
+/* ---- plans ---- */
 
-struct totals {
-    uint64_t versions, bytes;
-};
-
-static bool is_remark(const struct erasure_item *item)
+static enum err_code check_hosts(const struct erase_command *command, kv_rev revision,
+                                 struct err *err)
 {
-    return item->kind >= ERASURE_MOVED;
-}
-
-static const char *path_of(struct erase_command *command, struct bytes key)
-{
-    struct buf path = {0};
-    location_append_path(&command->invocation.location, key, &path);
-    const char *text = arena_text(&command->arena, buf_bytes(&path));
-    buf_release(&path);
-    return text;
-}
-
-static const char *plural(uint64_t count)
-{
-    return count == 1 ? "" : "s";
-}
-
-static void print_item(struct erase_command *command, FILE *to, const struct erasure_item *item)
-{
-    const char *name = item->kind == ERASURE_UNSAVED
-                           ? "(data of no version, such as refused writes)"
-                       : item->kind == ERASURE_OUTPUT ? "(the output of failed commands of hosts)"
-                       : item->key.size               ? path_of(command, item->key)
-                                                      : "(further files)";
-    terminal_print_line(to, "%10s  %8" PRIu64 "  %s", readable_size(item->bytes).text,
-                        item->version_count, name);
-}
-
-/* Prints at most limit files. */
-static void print_items(struct erase_command *command, FILE *to, const struct erasure_plan *plan,
-                        size_t limit)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < plan->item_count; i++) {
-        if (is_remark(&plan->items[i]))
-            continue;
-        if (!count)
-            fprintf(to, "%10s  %8s  %s\n", "FREES", "VERSIONS", "FILE");
-        if (count++ < limit)
-            print_item(command, to, &plan->items[i]);
-    }
-    if (count > limit)
-        fprintf(to, "and %zu more, which --dry-run lists\n", count - limit);
-}
-
-static struct totals add_up(const struct erasure_plan *plan)
-{
-    struct totals totals = {0};
-    for (size_t i = 0; i < plan->item_count; i++) {
-        totals.versions += plan->items[i].version_count;
-        totals.bytes += plan->items[i].bytes;
-    }
-    return totals;
-}
-
-/* Names what keeps content of the files. */
-static void print_remarks(struct erase_command *command, const struct plan *plan)
-{
-    (void)fflush(stdout);
-    for (size_t i = 0; i < plan->erasure.item_count && is_remark(&plan->erasure.items[i]); i++) {
-        const struct erasure_item *item = &plan->erasure.items[i];
-        const char *path = path_of(command, item->key);
-        if (item->kind == ERASURE_COPY)
-            terminal_print_line(
-                stderr,
-                "concordfs erase: \"%s\" still exists, and is NOT erased; if it has "
-                "the secret, remove it, and erase again",
-                path);
-        else if (item->kind == ERASURE_SHARED)
-            terminal_print_line(stderr,
-                                "concordfs erase: old versions of \"%s\" have some of the same "
-                                "data, which is NOT erased; " ERASE_IT_TOO,
-                                path);
-        else
-            terminal_print_line(
-                stderr, "concordfs erase: \"%s\" %s \"%s\", which is NOT erased; " ERASE_IT_TOO,
-                path, item->kind == ERASURE_MOVED ? "was moved or linked to" : "has the hard link",
-                path_of(command, item->other));
-    }
-    scrub_print_pins("concordfs erase: these pins keep older content, which is NOT erased:",
-                     plan->pins, plan->pin_count);
-    if (plan->pin_count)
-        fputs("If one has the secret, erase again after its release. A rollout policy releases its "
-              "pin when the next change is confirmed.\n",
-              stderr);
-}
-
-static void print_dry_run(struct erase_command *command, const struct plan *plan)
-{
-    struct totals totals = add_up(&plan->erasure);
-    print_items(command, stdout, &plan->erasure, SIZE_MAX);
-    printf("would erase %" PRIu64 " old version%s, and free %s\n", totals.versions,
-           plural(totals.versions), readable_size(totals.bytes).text);
-    print_remarks(command, plan);
-}
-
-static enum err_code confirm(struct erase_command *command, const struct plan *plan,
-                             struct err *err)
-{
-    if (!command->is_sure) {
-        print_items(command, stderr, &plan->erasure, ASKED_ITEMS_MAX);
-        print_remarks(command, plan);
-    }
-    fputs(
-        "Change the secret first: others may have read it. It is erased only if the current files\n"
-        "no longer have it.\n",
-        stderr);
-    return scrub_confirm("Erase these old versions?", command->is_sure, err);
-}
-
-/* ---- erasing ---- */
-
-static enum err_code check_hosts(const struct erase_command *command,
-                                 const struct erasure_plan *plan, struct err *err)
-{
-    if (!command->needed || plan->revision <= command->needed)
+    if (!command->needed || revision <= command->needed)
         return ERR_OK;
     *err = command->need;
     return ERR_BUSY;
@@ -264,8 +273,8 @@ static enum err_code send_versions(struct erase_command *command, const struct e
 {
     struct erasure_cursor cursor = {.list = cursor_of(plan->versions)};
     struct buf versions = {0};
-    enum err_code code = check_hosts(command, plan, err);
-    while (!code && erasure_cursor_take(&cursor, &versions)) {
+    enum err_code code = ERR_OK;
+    while (!code && erasure_cursor_take(&cursor, ERASURE_VERSIONS_MAX, &versions)) {
         struct socket_request request = {.kind = SOCKET_HISTORY_CHANGE,
                                          .change = {.action = HISTORY_ERASE,
                                                     .revision = plan->revision,
@@ -277,72 +286,172 @@ static enum err_code send_versions(struct erase_command *command, const struct e
     return code;
 }
 
+/* Announces the files of report to the hosts, and erases the versions of its last plan. */
+static enum err_code carry_out(struct erase_command *command, struct scrub *scrub,
+                               struct erase_report *report, const struct erasure_plan *plan,
+                               struct err *err)
+{
+    enum err_code code = check_hosts(command, plan->revision, err);
+    scrub->keys = erase_report_keys(report, &scrub->key_count);
+    if (!code)
+        code = scrub_hosts_announce(scrub, report->floor, err);
+    return code ? code : send_versions(command, plan, err);
+}
+
+/* Adds the plan of query to report. With scrub, it carries it out, and the plans that follow it. */
+static enum err_code take_plan(struct erase_command *command, struct history_query query,
+                               struct scrub *scrub, struct erase_report *report, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    for (bool is_first = true, has_more = true; !code && has_more; is_first = false) {
+        struct history_result result;
+        struct erasure_plan plan;
+        if ((code = ask(command, query, &result, err)))
+            return code;
+        if (!erasure_plan_decode(arena_copy(&report->arena, result.erasure), &report->arena, &plan))
+            return err_set(err, ERR_IO, "the member's response is malformed");
+        erase_report_add(report, &plan, is_first ? &result : NULL);
+        has_more = scrub && result.more;
+        if (scrub)
+            code = carry_out(command, scrub, report, &plan, err);
+    }
+    return code;
+}
+
+/* As take_plan, for the whole command. One query takes about 100,000 found versions. */
+static enum err_code take_plans(struct erase_command *command, struct scrub *scrub,
+                                struct erase_report *report, struct err *err)
+{
+    struct erasure_cursor found = {.list = cursor_of(buf_bytes(&command->versions))};
+    struct buf part = {0};
+    enum err_code code;
+    do {
+        (void)erasure_cursor_take(&found, SIZE_MAX, &part);
+        struct history_query query = {.kind = command->text_file ? HISTORY_ERASE_FOUND_PLAN
+                                                                 : HISTORY_ERASE_PLAN,
+                                      .versions = buf_bytes(&part)};
+        code = take_plan(command, query, scrub, report, err);
+    } while (!code && found.list.rest.size && !found.list.failed);
+    buf_release(&part);
+    return code;
+}
+
+/* ---- erasing ---- */
+
+/* Returns the files that may have something to erase among their overwritten bytes. */
+static const struct history_scope *list_large(struct erase_command *command, struct buf *memory,
+                                              size_t *ret_count)
+{
+    struct erasure_cursor cursor = {.list = cursor_of(buf_bytes(&command->unpacked))};
+    while (erasure_cursor_next(&cursor))
+        buf_append(memory, bytes_of(&(struct history_scope){HISTORY_TREE, cursor.version.key},
+                                    sizeof(struct history_scope)));
+    *ret_count =
+        command->text_file ? memory->size / sizeof(struct history_scope) : command->scope_count;
+    return command->text_file ? (const void *)memory->data : command->scopes;
+}
+
 /* The versions are chosen again, because scrub_prepare and others may have saved meanwhile. */
+static enum err_code erase_versions(struct erase_command *command, struct scrub *scrub,
+                                    struct erase_report *report, struct err *err)
+{
+    struct buf memory = {0};
+    kv_rev revision = 0;
+    size_t count;
+    const struct history_scope *large = list_large(command, &memory, &count);
+    enum err_code code = scrub_prepare(scrub, large, count, true, &revision, err);
+    buf_release(&memory);
+    if (!code && command->text_file)
+        code = search(command, err);
+    if (!code)
+        code = take_plans(command, scrub, report, err);
+    if (command->is_sure)
+        erase_report_print_files(report, stderr);
+    return code ? code : scrub_request(scrub, 0, err);
+}
+
 static int erase(struct erase_command *command)
 {
     struct scrub scrub = {.client = &command->invocation.client,
                           .command = "erase",
                           .retry = "repeat this command",
                           .scopes = command->scopes,
-                          .scope_count = command->scope_count};
-    struct plan plan = {.has_more = true};
-    struct totals totals = {0};
+                          .scope_count = command->scope_count,
+                          .takes_only_keys = command->text_file != NULL,
+                          .keeps_history = true,
+                          .ignores_absent = command->ignores_absent};
+    struct erase_report report = {.location = &command->invocation.location};
     struct err err = {0};
-    kv_rev revision = 0;
-    enum err_code code = scrub_prepare(&scrub, true, &revision, &err);
-    for (bool is_first = true; !code && plan.has_more; is_first = false) {
-        if (!(code = read_plan(command, &plan, &err)))
-            code = send_versions(command, &plan.erasure, &err);
-        totals = is_first ? add_up(&plan.erasure) : totals;
-    }
-    if (!code)
-        code = scrub_request(&scrub, 0, &err);
+    int status;
+    enum err_code code = erase_versions(command, &scrub, &report, &err);
     if (code && code != ERR_NOT_CAPABLE)
         err_wrap(&err, code, "not finished, so repeat this command");
-    if (code)
-        return cmd_fail_reading("erase", code, &err);
-    char *done =
-        mem_xformat("erased %" PRIu64 " old version%s on every member, and freed %s",
-                    totals.versions, plural(totals.versions), readable_size(totals.bytes).text);
-    int status = scrub_finish(&scrub,
-                              plan.erasure.floor > plan.erasure.revision ? plan.erasure.floor
-                                                                         : plan.erasure.revision,
-                              done);
-    free(done);
-    print_remarks(command, &plan);
+    if (code) {
+        status = cmd_fail_reading("erase", code, &err);
+    } else {
+        status = scrub_finish(&scrub, report.floor, erase_report_sum_up(&report, true));
+        status = erase_report_print_remarks(&report) ? CMD_FAILED : status;
+    }
+    erase_report_release(&report);
     return status;
 }
 
+/* ---- before ---- */
+
+static void print_preview(struct erase_command *command, struct erase_report *report, FILE *to)
+{
+    struct erasure_cursor cursor = {.list = cursor_of(buf_bytes(&command->unpacked))};
+    erase_report_print_files(report, to);
+    fprintf(to, "%s\n", erase_report_sum_up(report, false));
+    (void)fflush(to);
+    while (erasure_cursor_next(&cursor))
+        invocation_warn(&command->invocation, cursor.version.key,
+                        "has the text among bytes that were overwritten; it would be saved again "
+                        "without them, and its present version erased");
+    (void)erase_report_print_remarks(report);
+}
+
 /* Refuses before scrub_prepare has saved anything. */
-static enum err_code check(struct erase_command *command, const struct plan *plan, struct err *err)
+static enum err_code confirm(struct erase_command *command, struct erase_report *report,
+                             struct err *err)
 {
     struct client *client = &command->invocation.client;
     enum err_code code = client_require_level(client, LEVEL_ERASURES, "an erasure", err);
     if (!code)
         code = scrub_hosts_find_needed(client, &command->needed, &command->need, err);
-    return code ? code : check_hosts(command, &plan->erasure, err);
+    if (code || (code = check_hosts(command, report->revision, err)))
+        return code;
+    if (!command->is_sure)
+        print_preview(command, report, stderr);
+    fputs(
+        "Change the secret first: others may have read it. It is erased only if the current files\n"
+        "no longer have it.\n",
+        stderr);
+    return scrub_confirm("Erase these old versions?", command->is_sure, err);
 }
 
 static int run(struct erase_command *command)
 {
-    struct plan plan = {0};
+    struct erase_report report = {.location = &command->invocation.location};
     struct err err = {0};
     if (!command->invocation.word_count)
         return cmd_usage("erase", "PATH is missing");
     int status = open_paths(command);
     if (status != CMD_OK)
         return status;
-    enum err_code code = read_plan(command, &plan, &err);
-    if (!code && !command->is_dry_run)
-        code = check(command, &plan, &err);
-    if (!code && !command->is_dry_run)
-        code = confirm(command, &plan, &err);
+    if (command->text_file && read_text(command, &err) != ERR_OK)
+        return cmd_fail_reading("erase", ERR_INVALID, &err);
+    enum err_code code = command->text_file ? search(command, &err) : ERR_OK;
+    if (!code)
+        code = take_plans(command, NULL, &report, &err);
+    if (!code && command->is_dry_run)
+        print_preview(command, &report, stdout);
+    else if (!code)
+        code = confirm(command, &report, &err);
+    erase_report_release(&report);
     if (code)
         return cmd_fail_reading("erase", code, &err);
-    if (!command->is_dry_run)
-        return erase(command);
-    print_dry_run(command, &plan);
-    return CMD_OK;
+    return command->is_dry_run ? CMD_OK : erase(command);
 }
 
 static int erase_main(void *state, struct command_line *line)
@@ -351,10 +460,13 @@ static int erase_main(void *state, struct command_line *line)
     (void)line;
     int status = run(command);
     buf_release(&command->paths);
+    buf_release(&command->text);
+    buf_release(&command->versions);
+    buf_release(&command->unpacked);
     arena_release(&command->arena);
     return invocation_finish(&command->invocation, status);
 }
 
-COMMAND(erase, CMD_GROUP_HISTORY, "[--dry-run] PATH..",
+COMMAND(erase, CMD_GROUP_HISTORY, "[OPTION..] PATH..",
         "erase the old versions of files from all disks", help, options, erase_main,
         CMD_STATE(struct erase_command), CMD_OPERANDS("PATH", INT_MAX), .parse = invocation_parse);

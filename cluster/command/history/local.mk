@@ -25,6 +25,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/undo.c cluster/command/history/undo.h cluster/command/history/cmd_undo.c \
 	cluster/command/history/undo_advice.c cluster/command/history/undo_advice.h \
 	cluster/command/history/undo_notices.c cluster/command/history/undo_notices.h \
+	cluster/command/history/erase_report.c cluster/command/history/erase_report.h \
 	cluster/command/history/path_slips.c cluster/command/history/path_slips.h \
 	cluster/command/history/commands.h cluster/command/history/cmd_diff.c cluster/command/history/cmd_log.c cluster/command/history/cmd_pin.c \
 	cluster/command/history/cmd_erase.c cluster/command/history/cmd_restore.c cluster/command/history/cmd_revision.c

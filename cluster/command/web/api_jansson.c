@@ -61,6 +61,8 @@ bool web_api_call(const char *data, const struct web_request *request, struct we
     call.client.timeout_ms = MEMBER_PATIENCE_MS;
     if (!code)
         code = handler->run(&call);
+    if (!code)
+        code = call_name_pins(&call);
     ret->status = WEB_OK;
     ret->is_download = !code && handler->run == web_download;
     if (code) {
@@ -77,6 +79,7 @@ bool web_api_call(const char *data, const struct web_request *request, struct we
         (void)json_dump_callback(call.response, append, &ret->body, JSON_COMPACT);
     json_decref(call.response);
     client_close(&call.client);
+    call_forget_erased(&call);
     rollout_overview_release(&call.rollouts);
     arena_release(&call.arena);
     return true;

@@ -170,3 +170,64 @@ enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev r
                                               "deletes", !did_exist));
     return code;
 }
+
+/* ---- erased versions that pins still show ---- */
+
+struct erased_version {
+    json_t *object;
+    const char *name;
+    struct bytes key;
+    uint64_t file_id;
+    kv_rev origin;
+};
+
+void call_note_erased(struct web_call *call, json_t *object, const char *name, struct bytes key,
+                      const struct history_state *state)
+{
+    if (!state->is_erased)
+        return;
+    struct erased_version version = {json_incref(object), name, arena_copy(&call->arena, key),
+                                     state->meta.file_id, state->meta.origin};
+    buf_append(&call->erased, bytes_of(&version, sizeof version));
+}
+
+static enum err_code name_pin(struct web_call *call, const struct history_pin *pin,
+                              const struct erased_version *version)
+{
+    struct history_state pinned;
+    if (pin->source < version->origin || !history_scope_contains(&pin->scope, version->key) ||
+        json_object_get(version->object, version->name))
+        return ERR_OK;
+    enum err_code code =
+        reader_find_file(&call->client, version->key, pin->revision, &pinned, &call->err);
+    if (!code && pinned.exists && pinned.meta.file_id == version->file_id &&
+        pinned.meta.origin == version->origin)
+        json_object_set_new(version->object, version->name, web_line(pin->name));
+    return code == ERR_COMPACTED ? ERR_OK : code; /* the pin has just been released */
+}
+
+enum err_code call_name_pins(struct web_call *call)
+{
+    const struct erased_version *versions = (const void *)call->erased.data;
+    size_t count = call->erased.size / sizeof *versions;
+    struct history_query query = {
+        .kind = HISTORY_PINS, .scope.kind = HISTORY_EVERYTHING, .serializable = true};
+    struct history_result result;
+    enum err_code code =
+        count ? client_query_history(&call->client, &query, &result, &call->err) : ERR_OK;
+    if (code || !count)
+        return code;
+    const struct history_pin *pins = reader_copy_pins(result.pins, result.count, &call->arena);
+    for (size_t pin = 0; pin < result.count; pin++)
+        for (size_t i = 0; i < count && !code; i++)
+            code = name_pin(call, &pins[pin], &versions[i]);
+    return code;
+}
+
+void call_forget_erased(struct web_call *call)
+{
+    const struct erased_version *versions = (const void *)call->erased.data;
+    for (size_t i = 0; i < call->erased.size / sizeof *versions; i++)
+        json_decref(versions[i].object);
+    buf_release(&call->erased);
+}

@@ -15,6 +15,7 @@ struct web_call {
     json_t *response;
     struct web_response *raw;         /* for a handler that responds with a file */
     struct rollout_overview rollouts; /* empty until call_read_rollouts */
+    struct buf erased;                /* for call_name_pins */
     struct arena arena;
     struct err err;
 };
@@ -60,6 +61,13 @@ json_t *web_take_line(struct buf *text);
 json_t *web_key(struct bytes key, bool is_directory);
 /* In ms; null for 0. */
 json_t *web_time(kv_time time);
+
+/* If state is an erased version of key that a pin still shows, call_name_pins will set the member
+ * name of object to that pin's name. */
+void call_note_erased(struct web_call *call, json_t *object, const char *name, struct bytes key,
+                      const struct history_state *state);
+enum err_code call_name_pins(struct web_call *call) MUST_USE;
+void call_forget_erased(struct web_call *call);
 
 /* Appends to the array commands a "concordfs restore" that returns path to its state at revision.
  * when is the text for that revision: a number or a pin. It appends nothing if path is empty or has

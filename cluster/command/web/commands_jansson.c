@@ -131,13 +131,13 @@ static enum err_code add_deletions(struct deletions *deletions, const struct com
             code = note_deletion(deletions, first, &entry->changes[i]);
     for (size_t i = first; i < deletions->listed.count; i++) {
         const struct file_change *row = &deletions->listed.items[i];
-        json_array_append_new(
-            deletions->rows,
-            json_pack("{so sI sb so}", "key",
-                      web_key(row->difference.key, row->difference.is_directory), "at",
-                      (json_int_t)row->before_revision, "isErased",
-                      row->difference.before.is_erased, "entry",
-                      web_entry(deletions->call, entry, command->revisions[0], 0)));
+        json_t *object = json_pack(
+            "{so sI sb so}", "key", web_key(row->difference.key, row->difference.is_directory),
+            "at", (json_int_t)row->before_revision, "isErased", row->difference.before.is_erased,
+            "entry", web_entry(deletions->call, entry, command->revisions[0], 0));
+        call_note_erased(deletions->call, object, "pin", row->difference.key,
+                         &row->difference.before);
+        json_array_append_new(deletions->rows, object);
     }
     return code;
 }

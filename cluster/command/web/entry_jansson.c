@@ -13,15 +13,19 @@
 
 const struct location web_keys = {0};
 
-json_t *web_change(const struct file_change *change)
+json_t *web_change(struct web_call *call, const struct file_change *change)
 {
     const struct history_difference *difference = &change->difference;
     struct buf text = {0};
     describe_change(&web_keys, change, &text);
-    return json_pack("{ss so so so sb}", "kind", describe_kind(change->kind), "key",
-                     web_key(difference->key, difference->is_directory), "from",
-                     web_key(change->from, difference->is_directory), "text", web_take_line(&text),
-                     "isErased", erased_version_of(change) != NULL);
+    const struct history_state *erased = erased_version_of(change);
+    json_t *object = json_pack("{ss so so so sb}", "kind", describe_kind(change->kind), "key",
+                               web_key(difference->key, difference->is_directory), "from",
+                               web_key(change->from, difference->is_directory), "text",
+                               web_take_line(&text), "isErased", erased != NULL);
+    if (erased)
+        call_note_erased(call, object, "pin", difference->key, erased);
+    return object;
 }
 
 static bool is_within(const struct log_entry *entry, struct bytes folder)
@@ -57,14 +61,14 @@ void call_read_rollouts(struct web_call *call)
         CHECK(call->rollouts.count == 0);
 }
 
-json_t *web_entry(const struct web_call *call, const struct log_entry *entry, kv_rev first,
+json_t *web_entry(struct web_call *call, const struct log_entry *entry, kv_rev first,
                   size_t named_count)
 {
     kv_rev rollback = find_rollback(call, entry, first);
     struct buf author = {0}, action = {0};
     json_t *changes = json_array();
     for (size_t i = 0; i < entry->change_count && i < named_count; i++)
-        json_array_append_new(changes, web_change(&entry->changes[i]));
+        json_array_append_new(changes, web_change(call, &entry->changes[i]));
     describe_author(entry->has_note ? &entry->note : NULL, &author);
     describe_action(&entry->note, &action);
     return json_pack("{sI so so so so so sI sb so}", "revision", (json_int_t)entry->revision,

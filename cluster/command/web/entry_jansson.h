@@ -11,12 +11,12 @@
 /* With it, paths are described as keys. */
 extern const struct location web_keys;
 
-json_t *web_change(const struct file_change *change);
+json_t *web_change(struct web_call *call, const struct file_change *change);
 /* Lets the entries of this call say whether a failed rollout has undone them. Needs no quorum.
  * After an error they do not say it, because the history is useful without that. */
 void call_read_rollouts(struct web_call *call);
 /* Names only the first named_count changes. first is the revision with which entry begins. */
-json_t *web_entry(const struct web_call *call, const struct log_entry *entry, kv_rev first,
+json_t *web_entry(struct web_call *call, const struct log_entry *entry, kv_rev first,
                   size_t named_count);
 /* The entry of a command in the log of path. With offers_undo, it has the command that reverts it.
  */

@@ -14,17 +14,21 @@
 #define CONTENT_BYTES_MAX MIB
 #define DOWNLOAD_PATIENCE_MS 30000
 
-static json_t *attributes_of(struct bytes key, const struct history_state *state)
+static json_t *attributes_of(struct web_call *call, struct bytes key,
+                             const struct history_state *state)
 {
     const struct meta *meta = &state->meta;
     struct buf owner = {0};
     if (meta->has_owner)
         describe_owner(meta, &owner);
-    return json_pack("{so ss sI so so so sb}", "key", web_key(key, meta->type == META_DIRECTORY),
-                     "type", describe_type(meta->type), "size", (json_int_t)state->size, "mode",
-                     meta->has_mode ? json_sprintf("%04o", meta->mode) : json_string(""), "owner",
-                     web_take_line(&owner), "time", web_time(meta->has_mtime ? meta->mtime : 0),
-                     "isErased", state->is_erased);
+    json_t *object =
+        json_pack("{so ss sI so so so sb}", "key", web_key(key, meta->type == META_DIRECTORY),
+                  "type", describe_type(meta->type), "size", (json_int_t)state->size, "mode",
+                  meta->has_mode ? json_sprintf("%04o", meta->mode) : json_string(""), "owner",
+                  web_take_line(&owner), "time", web_time(meta->has_mtime ? meta->mtime : 0),
+                  "isErased", state->is_erased);
+    call_note_erased(call, object, "pin", key, state);
+    return object;
 }
 
 static json_t *folder_key(struct history_scope scope)
@@ -49,7 +53,7 @@ static enum err_code add_folder(struct web_call *call, struct history_scope scop
     json_t *names = json_array();
     for (size_t i = 0; i < result.count; i++)
         json_array_append_new(
-            names, attributes_of(result.differences[i].key, &result.differences[i].after));
+            names, attributes_of(call, result.differences[i].key, &result.differences[i].after));
     json_object_set_new(call->response, "path", folder_key(scope));
     json_object_set_new(call->response, "names", names);
     if (result.more && result.count)
@@ -124,7 +128,7 @@ static enum err_code add_file(struct web_call *call, struct bytes key, kv_rev re
     bool is_binary = content.size && memchr(content.data, 0, content.size);
     const char *withheld = !is_shown ? "private" : is_large ? "large" : is_binary ? "binary" : NULL;
     json_object_set_new(call->response, "path", web_key(key, false));
-    json_object_set_new(call->response, "file", attributes_of(key, state));
+    json_object_set_new(call->response, "file", attributes_of(call, key, state));
     json_object_set_new(call->response, withheld ? "withheld" : "content",
                         withheld ? json_string(withheld) : web_text(buf_bytes(&content)));
     json_object_set_new(call->response, "canDownload",

@@ -148,7 +148,9 @@ static enum err_code add_file(struct diff *diff, const struct file_change *chang
     bool is_cut = patch.size > PATCH_BYTES_MAX;
     if (is_cut)
         patch.size = cut_size(buf_bytes(&patch));
-    json_t *file = web_change(change);
+    json_t *file = web_change(diff->call, change);
+    call_note_erased(diff->call, file, "earlierPin", change->difference.key,
+                     &change->difference.before);
     json_object_set_new(file, "patch", is_shown ? web_text(buf_bytes(&patch)) : json_null());
     if (change->kind == CHANGE_DELETED && !change->difference.is_directory &&
         !kv_is_pin(change->before_revision))

@@ -202,6 +202,8 @@ static bool is_long_query(const struct history_query *query)
     case HISTORY_EFFECT:
     case HISTORY_EFFECTS:
     case HISTORY_ERASE_PLAN:
+    case HISTORY_ERASE_SEARCH:
+    case HISTORY_ERASE_FOUND_PLAN:
         return true;
     case HISTORY_PINS:
     case HISTORY_FEED:

@@ -60,7 +60,7 @@ static size_t count_entries(struct bytes list, size_t version_count)
     struct erasure_cursor cursor = {.list = cursor_of(list)};
     struct buf entry = {0};
     size_t count = 0;
-    for (; erasure_cursor_take(&cursor, &entry); count++) {
+    for (; erasure_cursor_take(&cursor, ERASURE_VERSIONS_MAX, &entry); count++) {
         struct history_change change = {.action = HISTORY_ERASE,
                                         .scope.kind = HISTORY_EVERYTHING,
                                         .revision = 1,

@@ -4,7 +4,8 @@ import {element, identified, tag} from "./dom.js";
 import {counted, moment, visible} from "./format.js";
 import {authorOf, revisionsOf, summaryOf} from "./history.js";
 import {
-  buttonLink, card, erasedMark, foldedCommands, form, link, pager, remarks, restoreCommands, reveal, state,
+  buttonLink, card, erasedMark, foldedCommands, form, link, pager, pinnedNotice, remarks, restoreCommands, reveal,
+  state,
   undoCommand, undoneNote, unknownPath,
 } from "./parts.js";
 import {decode} from "./route.js";
@@ -34,12 +35,13 @@ function lines(patch) {
  * @param {boolean} hasOwnCommand whether it offers a restore of this file alone
  */
 function fileCard(file, at, hasOwnCommand) {
-  const shown = file.patch === null ? [] : lines(file.patch);
+  const pin = file.pin ?? file.earlierPin;
+  const shown = file.patch === null || pin ? [] : lines(file.patch);
   return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", visible(file.text)), erasedMark(file)],
     [link("history", {path: file.key}, "History"),
       file.kind === "deleted" ? file.before && link("files", {path: file.key, at: String(file.before)}, "Last version")
         : link("files", {path: file.key, at}, "Open")],
-    file.patch === null && reveal(file.key),
+    pin ? pinnedNotice(pin) : file.patch === null && reveal(file.key),
     shown.length > 0 && element("div.patch", {"tabindex": 0, "role": "group", "aria-label": "Diff"}, shown),
     file.isCut && tag("p.note", "This diff is cut short; “concordfs diff” prints all of it."),
     hasOwnCommand && foldedCommands("Restore only this", file.commands));

@@ -4,7 +4,8 @@ import {element, tag} from "./dom.js";
 import {bytes, counted, moment, visible} from "./format.js";
 import {authorOf, diffOf} from "./history.js";
 import {
-  badge, buttonLink, card, erasedMark, foldedCommands, form, link, pager, reveal, state, table, unknownPath,
+  badge, buttonLink, card, erasedMark, foldedCommands, form, link, pager, pinnedNotice, reveal, state, table,
+  unknownPath,
 } from "./parts.js";
 import {decode} from "./route.js";
 
@@ -50,12 +51,12 @@ function folder({path, pinned, names = [], next}, {at, after}) {
  * @param {Attributes} attributes
  * @param {Files} response
  */
-function file({key, type, size, mode, owner, time}, {content = "", withheld, erasure}) {
+function file({key, type, size, mode, owner, time, pin}, {content = "", withheld, erasure}) {
   const lines = content.replace(/\n$/, "").split("\n");
   return [
     tag("p.legend.body", [type, bytes(size), mode && `mode ${mode}`, owner, moment(time)].filter(Boolean)
       .map(fact => tag("span", fact))),
-    erasure ? tag("div.withheld", `The content of this version was ${erasure}.`)
+    erasure ? (pin ? pinnedNotice(pin) : tag("div.withheld", `The content of this version was ${erasure}.`))
       : withheld === "private" ? reveal(key)
         : withheld ? tag("div.withheld", `This file is ${withheld === "large" ? "larger than 1 MiB" : "binary"}.`)
           : !content ? tag("div.withheld", "It has no content.")
@@ -105,11 +106,11 @@ function pinList(pins) {
  * @param {Params} params
  */
 function deletedList(path, {deleted, unlisted, next}, params) {
-  const rows = deleted.map(({key, at, isErased, entry}) => [
+  const rows = deleted.map(({key, at, isErased, pin, entry}) => [
     link("files", {path: key, at: String(at)}, tag(key.endsWith("/") ? "span.folder" : "span.file",
       decode(key.length > path.length && path.endsWith("/") && key.startsWith(path) ? key.slice(path.length) : key))),
     moment(entry.time), authorOf(entry),
-    erasedMark({isErased}) ||
+    erasedMark({isErased, pin}) ||
       link("diff", {command: String(entry.revision), path: key}, entry.undoneBy ? "Show" : "Undo"),
   ]);
   return (rows.length > 0 || next || params.older) && card("Deleted", "Each name opens its last version",

@@ -78,14 +78,18 @@ export function undoCommand({undo, undoneBy, needsErased}) {
   if (undoneBy)
     return undoneNote(undoneBy);
   if (needsErased)
-    return tag("p.muted", "This cannot be undone, because old content was erased.");
+    return tag("p.muted", "This cannot be undone, because the history no longer has the old content.");
   return undo && [
     tag("p.muted", "To undo this, run the command on the member. It keeps what others have changed since:"),
     command(undo)];
 }
 
-/** @param {{isErased: boolean}} version */
-export const erasedMark = ({isErased}) => isErased && [" ", badge("absent", "erased")];
+/** @param {{isErased: boolean, pin?: string}} version */
+export const erasedMark = ({isErased, pin}) => isErased && [" ", badge("absent", pin ? `in pin ${pin}` : "erased")];
+
+/** @param {string} pin */
+export const pinnedNotice = pin =>
+  tag("div.withheld", `The history no longer has this content, but the pin ${pin} still shows it.`);
 
 /** @param {Remarks} response */
 export const remarks = ({warning}) => warning && tag("p.note", sentence(warning));

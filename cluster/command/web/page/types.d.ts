@@ -113,6 +113,8 @@ interface Change {
   text: string;
   /** The content of the version that it has made or deleted. */
   isErased: boolean;
+  /** A pin that still shows that erased version. */
+  pin?: string;
 }
 
 interface Entry {
@@ -154,7 +156,7 @@ interface Remarks {
 
 interface Deleted extends Remarks {
   /** at: the last revision that has all of it. */
-  deleted: {key: Key; at: number; isErased: boolean; entry: Entry}[];
+  deleted: {key: Key; at: number; isErased: boolean; pin?: string; entry: Entry}[];
   unlisted?: number;
   next?: {revision: number; path: Key};
 }
@@ -176,6 +178,8 @@ interface Restore {
 }
 
 interface FileDiff extends Change {
+  /** As pin, for the version before the change. */
+  earlierPin?: string;
   /** null: it is not world-readable. */
   patch: string | null;
   /** Of a deleted file: the revision of the old side, unless that is a pin. */
@@ -202,6 +206,7 @@ interface Attributes {
   owner: string;
   time: number | null;
   isErased: boolean;
+  pin?: string;
 }
 
 interface Pin {

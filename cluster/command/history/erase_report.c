@@ -1,0 +1,158 @@
+#include "cluster/command/history/erase_report.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/command/history/reader.h"
+#include "cluster/command/scrub.h"
+#include "cluster/command/terminal.h"
+#include "proto/base/mem.h"
+#include "proto/base/readable.h"
+
+#define ERASE_IT_TOO "if it has the secret, correct it, and erase that path too"
+
+#define FOR_EACH_ITEM(item, report)                                                                \
+    for (const struct erasure_item *item = (const void *)(report)->items.data;                     \
+         (report)->items.size &&                                                                   \
+         (const uint8_t *)(item) < (report)->items.data + (report)->items.size;                    \
+         (item)++)
+
+void erase_report_release(struct erase_report *report)
+{
+    buf_release(&report->items);
+    buf_release(&report->pins);
+    buf_release(&report->keys);
+    arena_release(&report->arena);
+}
+
+static void add_pin(struct erase_report *report, const struct history_pin *pin)
+{
+    const struct history_pin *known = (const void *)report->pins.data;
+    for (size_t i = 0; i < report->pins.size / sizeof *pin; i++)
+        if (known[i].revision == pin->revision)
+            return;
+    buf_append(&report->pins, bytes_of(reader_copy_pins(pin, 1, &report->arena), sizeof *pin));
+}
+
+void erase_report_add(struct erase_report *report, const struct erasure_plan *plan,
+                      const struct history_result *result)
+{
+    kv_rev floor = plan->floor > plan->revision ? plan->floor : plan->revision;
+    report->revision = plan->revision > report->revision ? plan->revision : report->revision;
+    report->floor = floor > report->floor ? floor : report->floor;
+    if (!result)
+        return;
+    buf_append(&report->items, bytes_of(plan->items, plan->item_count * sizeof *plan->items));
+    for (size_t i = 0; i < result->count; i++)
+        add_pin(report, &result->pins[i]);
+}
+
+const struct bytes *erase_report_keys(struct erase_report *report, size_t *ret_count)
+{
+    buf_clear(&report->keys);
+    FOR_EACH_ITEM(item, report)
+        if (item->kind == ERASURE_FILE)
+            buf_append(&report->keys, bytes_of(&item->key, sizeof item->key));
+    *ret_count = report->keys.size / sizeof(struct bytes);
+    if (*ret_count)
+        qsort(report->keys.data, *ret_count, sizeof(struct bytes), bytes_compare_items);
+    return (const void *)report->keys.data;
+}
+
+/* ---- output ---- */
+
+static const char *path_of(struct erase_report *report, struct bytes key)
+{
+    struct buf path = {0};
+    location_append_path(report->location, key, &path);
+    const char *text = arena_text(&report->arena, buf_bytes(&path));
+    buf_release(&path);
+    return text;
+}
+
+void erase_report_print_files(struct erase_report *report, FILE *to)
+{
+    size_t count = 0;
+    FOR_EACH_ITEM(item, report) {
+        if (!item->version_count && !item->bytes)
+            continue;
+        if (!count++)
+            fprintf(to, "%10s  %8s  %s\n", "FREES", "VERSIONS", "FILE");
+        const char *name =
+            item->kind == ERASURE_UNSAVED  ? "(data of no version, such as refused writes)"
+            : item->kind == ERASURE_OUTPUT ? "(the output of failed commands of hosts)"
+            : item->key.size               ? path_of(report, item->key)
+                                           : "(further files)";
+        terminal_print_line(to, "%10s  %8" PRIu64 "  %s", readable_size(item->bytes).text,
+                            item->version_count, name);
+    }
+}
+
+const char *erase_report_sum_up(struct erase_report *report, bool is_done)
+{
+    uint64_t versions = 0, bytes = 0;
+    FOR_EACH_ITEM(item, report) {
+        versions += item->version_count;
+        bytes += item->bytes;
+    }
+    char *text = mem_xformat("%s %" PRIu64 " old version%s%s %s",
+                             is_done ? "erased" : "would erase", versions, versions == 1 ? "" : "s",
+                             is_done ? " on every member, and freed" : ", and free",
+                             readable_size(bytes).text);
+    const char *kept = arena_text(&report->arena, bytes_of_text(text));
+    free(text);
+    return kept;
+}
+
+static void print_remark(struct erase_report *report, const struct erasure_item *item)
+{
+    const char *path = path_of(report, item->key);
+    if (item->kind == ERASURE_CURRENT)
+        terminal_print_line(stderr,
+                            "concordfs erase: \"%s\" still contains the text, which is NOT erased; "
+                            "correct or remove that file, and erase again",
+                            path);
+    else if (item->kind == ERASURE_SIMILAR)
+        terminal_print_line(stderr,
+                            "concordfs erase: the deleted file \"%s\" may be unrelated, and keeps "
+                            "its history; if it had the secret, erase that path too",
+                            path);
+    else if (item->kind == ERASURE_COPY)
+        terminal_print_line(
+            stderr,
+            "concordfs erase: \"%s\" still exists, and is NOT erased; remove it and "
+            "erase again, or if it lacks the secret, give that path too",
+            path);
+    else if (item->kind == ERASURE_SHARED)
+        terminal_print_line(stderr,
+                            "concordfs erase: old versions of \"%s\" have some of the same data, "
+                            "which is NOT erased; " ERASE_IT_TOO,
+                            path);
+    else
+        terminal_print_line(
+            stderr, "concordfs erase: \"%s\" %s \"%s\", which is NOT erased; " ERASE_IT_TOO, path,
+            item->kind == ERASURE_MOVED ? "was moved or linked to" : "has the hard link",
+            path_of(report, item->other));
+}
+
+/* Those that decide the exit status come last. */
+bool erase_report_print_remarks(struct erase_report *report)
+{
+    size_t pin_count = report->pins.size / sizeof(struct history_pin), file_count = 0;
+    (void)fflush(stdout);
+    FOR_EACH_ITEM(item, report)
+        if (item->kind == ERASURE_SIMILAR)
+            print_remark(report, item);
+    FOR_EACH_ITEM(item, report)
+        if (item->kind >= ERASURE_MOVED && item->kind != ERASURE_SIMILAR) {
+            print_remark(report, item);
+            file_count++;
+        }
+    scrub_print_pins("concordfs erase: these pins keep such a version, which is NOT erased:",
+                     (const void *)report->pins.data, pin_count);
+    if (pin_count)
+        fputs("Delete them with \"concordfs pin --delete\", and erase again. A rollout policy "
+              "releases its own pin when the next change is confirmed.\n",
+              stderr);
+    return file_count || pin_count;
+}
