@@ -51,7 +51,7 @@ enum erasure_kind {
     ERASURE_FILE,    /* old versions of key; none if it is an earlier name that is erased already */
     ERASURE_UNSAVED, /* pieces of no version, as a rule never saved; it has no key */
     ERASURE_OUTPUT,  /* what commands of hosts have printed; it has no key either */
-    /* What keeps it. Only ERASURE_SIMILAR leaves open whether that is the content to be erased. */
+    /* What keeps it, or may: */
     ERASURE_MOVED,   /* key was renamed to other, which is outside the paths */
     ERASURE_LINKED,  /* other is a hard link of key, outside the paths */
     ERASURE_COPY,    /* key is a backup or swap file that still exists */

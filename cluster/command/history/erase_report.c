@@ -135,16 +135,22 @@ static void print_remark(struct erase_report *report, const struct erasure_item 
             path_of(report, item->other));
 }
 
+/* These are files of their own, as a copy by cp is, which an erasure by name does not look for. */
+static bool is_only_named(const struct erasure_item *item)
+{
+    return item->kind == ERASURE_SIMILAR || item->kind == ERASURE_SHARED;
+}
+
 /* Those that decide the exit status come last. */
 bool erase_report_print_remarks(struct erase_report *report)
 {
     size_t pin_count = report->pins.size / sizeof(struct history_pin), file_count = 0;
     (void)fflush(stdout);
     FOR_EACH_ITEM(item, report)
-        if (item->kind == ERASURE_SIMILAR)
+        if (is_only_named(item))
             print_remark(report, item);
     FOR_EACH_ITEM(item, report)
-        if (item->kind >= ERASURE_MOVED && item->kind != ERASURE_SIMILAR) {
+        if (item->kind >= ERASURE_MOVED && !is_only_named(item)) {
             print_remark(report, item);
             file_count++;
         }
