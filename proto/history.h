@@ -215,7 +215,7 @@ struct history_query {
     struct history_scope scope;
     bool serializable; /* as in struct kv_range */
     kv_rev revision, other;
-    uint32_t limit;     /* LOG, DIFF, LIST, EFFECT: 1 to HISTORY_PAGE_MAX; 0: the maximum */
+    uint32_t limit;     /* of a page: 1 to HISTORY_PAGE_MAX; 0: the maximum */
     struct bytes after; /* DIFF with has_after: the key of the previous result's last difference */
     bool has_after;
     bool may_be_empty;   /* PLAN */

@@ -133,6 +133,8 @@ UNIT += tests/unit/mvcc/test_erase tests/unit/mvcc/test_erase_plan tests/unit/mv
 tests_unit_mvcc_test_erase_LDADD = $(MVCC_LIBS)
 tests_unit_mvcc_test_erase_plan_LDADD = $(MVCC_LIBS)
 tests_unit_mvcc_test_erase_random_LDADD = $(MVCC_LIBS)
+UNIT += tests/unit/mvcc/test_erase_search
+tests_unit_mvcc_test_erase_search_LDADD = $(MVCC_LIBS)
 
 UNIT += tests/unit/mvcc/test_scrub
 tests_unit_mvcc_test_scrub_LDADD = $(MVCC_LIBS)

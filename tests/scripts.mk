@@ -33,6 +33,8 @@ BUSY_TESTS = \
 	tests/script/client-port \
 	tests/script/scrub \
 	tests/script/erase \
+	tests/script/erase-content \
+	tests/script/erase-hosts \
 	tests/script/quota-full \
 	tests/script/quota-history \
 	tests/mount/30-torn.sh \

@@ -12,7 +12,8 @@
 #include "proto/base/mem.h"
 #include "proto/erasure.h"
 
-#define ROW_BYTES 512 /* what a row counts in a page */
+#define PAGE_BYTES (64 * MIB) /* a page ends when it has read so much, or the rows of its limit */
+#define ROW_BYTES 512         /* what a row counts beside its content */
 #define MEMO_SLOTS ((size_t)1 << 17)
 #define MEMO_ENTRIES_MAX (MEMO_SLOTS / 4 * 3) /* a request takes so many, beside the paths */
 #define KEPT_PIECES 4                         /* enough for the two sides of a junction */
@@ -22,6 +23,7 @@ struct search {
     struct erasure_paths paths;
     struct bytes text;
     kv_rev since;
+    uint64_t page_bytes;
     uint64_t work, searched; /* bytes: all that count for the page, and those of content */
 
     /* An open hash table. Each entry is the hash of something that was searched, with its lowest bit
@@ -374,7 +376,7 @@ static enum err_code search_page(struct search *search, struct bytes bookmark,
             !view_iterator_valid(walk.rows) || view_iterator_key(walk.rows).data[0] != COLUMN_KEY;
         code = has_ended ? view_iterator_status(walk.rows, search->source->err)
                          : take_row(search, &walk, &has_ended);
-        if (search->work >= ERASURE_SEARCH_PAGE_BYTES && revision_compare(before, walk.last))
+        if (search->work >= search->page_bytes && revision_compare(before, walk.last))
             bookmark_encode(search, &walk, ret_bookmark);
     }
     view_iterator_free(walk.rows);
@@ -404,6 +406,8 @@ enum err_code erasure_search_run(const struct history_source *source,
     struct search search = {.source = source,
                             .text = query->text,
                             .since = query->revision,
+                            .page_bytes =
+                                (uint64_t)(query->limit ? query->limit * ROW_BYTES : PAGE_BYTES),
                             .memo = mem_xzalloc(MEMO_SLOTS * sizeof *search.memo)};
     struct buf bookmark = {0}, encoded = {0};
     enum err_code code = erasure_paths_load(source, query, &search.paths);

@@ -12,9 +12,6 @@
 
 #include "mvcc/history/source.h"
 
-/* A page ends when it has read so many bytes. Each row and extent counts as a few more. */
-#define ERASURE_SEARCH_PAGE_BYTES ((uint64_t)64 << 20)
-
 /* INVALID: the bookmark is malformed. The first page also has the errors of erasure_paths_check. */
 enum err_code erasure_search_run(const struct history_source *source,
                                  const struct history_query *query,

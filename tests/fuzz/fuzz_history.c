@@ -73,6 +73,18 @@ static void check_erasure_plan(struct bytes from, struct arena *arena)
     buf_release(&encoded);
 }
 
+static void check_erasure_page(struct bytes from)
+{
+    struct erasure_page page, again;
+    struct buf encoded = {0};
+    if (!erasure_page_decode(from, &page))
+        return;
+    erasure_page_encode(&page, &encoded);
+    CHECK(erasure_page_decode(buf_bytes(&encoded), &again));
+    CHECK(bytes_equal(again.versions, page.versions) && bytes_equal(again.bookmark, page.bookmark));
+    buf_release(&encoded);
+}
+
 /* What was decoded can be encoded, and decoded again. */
 static void check_messages(struct bytes from, struct arena *arena, struct buf encoded[5])
 {
@@ -112,6 +124,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_when(bytes_of(data, size));
     check_revision_set(bytes_of(data, size));
     check_erasure_list(bytes_of(data, size));
+    check_erasure_page(bytes_of(data, size));
     check_erasure_plan(bytes_of(data, size), &arena);
     check_messages(bytes_of(data, size), &arena, encoded);
     for (size_t i = 0; i < ARRAY_COUNT(encoded); i++)

@@ -62,6 +62,8 @@ def erasures(w: World, n: int) -> None:
     w.row("as many appends to a large file", LINEAR, repeat(n, lambda number: spit("m/log", text_of(number), "a")))
     one_file_rows(w, "beside chunks")
     w.row("erase -n of the large file", LINEAR, "$P erase -n m/log", 3)
+    w.row("erase -n --containing, of the mount", LINEAR, "echo option_5 | $P erase -n --containing - m", 3)
+    w.row("the same for a text that nothing has", LINEAR, "echo nowhere | $P erase -n --containing - m", 3)
     # Last, because each of the files then needs the whole revision in which it has lost its link.
     w.sh("r=$(cat m/.fs/revision); cp -al m/t m/links; $P restore --force $r m/links")
     w.row("erase -n of the folder, after the loss of links", LINEAR, "$P erase -n m/t", 3)

@@ -121,6 +121,11 @@ def commits(w: World, n: int) -> None:
     subprocess.run("git fast-import --quiet && git gc -q", shell=True, cwd="local", input=stream, text=True, check=True)
     w.row("log", LINEAR, "$P log m", 3)
     w.compare("log", "git log --name-status", Limit(4), "git -C local log --name-status", 3)
+    w.sh("echo leaked-password | tee secret >m/leak; rm m/leak")
+    w.row("erase -n --containing", LINEAR, "$P erase -n --containing secret m | grep 'erase 1 old'", 3)
+    w.compare("erase -n --containing", "git log -S", Limit(1), "git -C local log -S leaked-password", 3)
+    w.row("erase --containing", LINEAR, "$P erase --yes --containing secret m", probes=False)
+    w.compare("erase --containing", "git log -S", Limit(1), "git -C local log -S leaked-password", 3)
 
 
 @group(200, "edited files")

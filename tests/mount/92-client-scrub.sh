@@ -8,7 +8,7 @@ plain=$work/plain checked=$work/checked away=$work/away
 export work
 start_source
 applied() { ends 0 concordfs wait --timeout "${WAIT_S}s"; }
-scrub() { ends 0 concordfs compact --scrub --yes; }
+scrub() { ends "$1" concordfs compact --scrub --yes; }
 find_secret() { python3 "$(dirname "$0")/../script/find_secret.py" "$@"; }
 has_secret() { [ -n "$(find_secret "$secret" "$work/$1.data" 2>/dev/null)" ]; }
 is_clean() { ! has_secret "$1"; }
@@ -45,7 +45,7 @@ applied
 ends 0 "$program" umount "$away"
 runs=$(wc -l <"$work/runs")
 exec 3<"$plain/conf"
-scrub
+scrub 1
 says "scrubbed revision .* on every member"
 says "cleaned 2 of 3 client mounts"
 ! grep -q "pins keep older" "$work/err" || wrong "a scrub without pins names some"
@@ -54,6 +54,7 @@ assert_clean plain checked
 is "a file that was open" "$(cat <&3)" kept
 exec 3<&-
 is "runs of the check" "$(wc -l <"$work/runs")" "$runs"
+ends 0 concordfs compact --scrub --yes --ignore-absent
 has_secret away || wrong "the host that is away has lost its copy"
 join away
 until_true "the host that returns cleans itself" is_clean away
@@ -75,7 +76,7 @@ alarm_for() { (cd "$checked" && setpriv --reuid "$1" sed -n 's/^alarm: the --che
 is "the alarm for root" "$(alarm_for 0)" "failed: quoted"
 is "the alarm for another user" "$(alarm_for 33)" failed
 remove
-scrub
+scrub 1
 says "NOT cleaned (--check keeps.*): checked$"
 assert_clean plain
 is "the accepted state" "$(cat "$checked/small")" "$secret"
@@ -87,7 +88,7 @@ applied
 leak third-secret
 ends 0 "$program" rollout set --steps nobody --bake 0 "$app"
 remove
-scrub
+scrub 1
 says "NOT cleaned (a rollout holds.*): checked, plain$"
 says "these pins keep older data"
 says "scrub again after its release"
@@ -100,6 +101,6 @@ for name in plain checked; do
 done
 has_only_current_pin() { [ "$(concordfs pin --list | wc -l)" = 1 ] && [ ! -e "$(echo "$app"/.snapshot/rollout-*/small)" ]; }
 until_true "the rollout releases its old pin" has_only_current_pin
-scrub
+scrub 0
 ! grep -q "pins keep older" "$work/err" || wrong "a pin without old data is named: $(cat "$work/err")"
 finish

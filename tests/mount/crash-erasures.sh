@@ -25,11 +25,17 @@ save_versions() { # NAME
         echo "saved $saved $1 $size" >>"$erasure_notes"
 }
 
+# Status 1 is right if a worker keeps changing a large file in place, or has moved a file away. The
+# members have then finished all the same.
+erase_beside() { # FOLDER
+    "$program" erase --yes "$mnt/erasing/secret" "$1" >"$work/erased" ||
+        grep 'on every member' "$work/erased"
+}
+
 # Ends at the first failure: the mount is gone.
 keep_erasing() {
     step=1
-    while folder=$mnt/w$(draw 4 "worker $step") && mkdir -p "$folder" &&
-        "$program" erase --yes "$mnt/erasing/secret" "$folder" &&
+    while folder=$mnt/w$(draw 4 "worker $step") && mkdir -p "$folder" && erase_beside "$folder" &&
         echo erased >>"$erasure_notes" && save_versions "$round.$step"; do
         step=$((step + 1))
     done

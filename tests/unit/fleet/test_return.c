@@ -553,11 +553,13 @@ static void announce_scrub(kv_rev revision)
     run(2);
 }
 
-static void a_scrub_erases_the_fallback(void **state)
+static void a_scrub_leaves_the_way_back(void **state)
 {
     (void)state;
     announce_scrub(store_revision(member.store));
-    assert_false(has_fallback());
+    lose_power();
+    run(FIRST_S + 3);
+    expect_file(FOLDER "conf", "good");
 }
 
 static bool fallback_contains(const char *text)
@@ -622,7 +624,7 @@ int main(void)
         TEST(it_never_returns_to_a_failed_change),
         TEST(it_returns_to_a_change_whose_confirmation_it_has_missed),
         TEST(it_follows_a_change_that_was_confirmed_without_it),
-        TEST(a_scrub_erases_the_fallback),
+        TEST(a_scrub_leaves_the_way_back),
         TEST(a_scrub_of_older_revisions_leaves_only_the_confirmed_files),
         TEST(a_new_connection_confirms_no_outdated_copy),
     };

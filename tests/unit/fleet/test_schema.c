@@ -286,6 +286,7 @@ static void encode_put(const struct feed_item *item)
     put.reverted = item->reverted;
     put.is_pinned = item->source.is_pinned;
     put.scrubbed = item->source.scrubbed;
+    put.erasure = item->source.erasure;
     put.test = item->test;
     put.returned_to = item->source.returned_to;
     put.returned_from = item->source.returned_from.revision;
@@ -327,6 +328,7 @@ static void items_match_the_schema(void **state)
     check_put((struct feed_item){.is_jump = true}, "3203b00101");
     check_put((struct feed_item){.source.is_pinned = true}, "3203b80101");
     check_put((struct feed_item){.source.scrubbed = 7}, "3203c00107");
+    check_put((struct feed_item){.source.erasure = 7}, "3203980207");
     check_put((struct feed_item){.test = 7}, "3203c80107");
     check_put((struct feed_item){.is_ordinary = true}, "3203f80101");
     check_put((struct feed_item){.reverted = 7}, "3203800207");

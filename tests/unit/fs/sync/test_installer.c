@@ -170,7 +170,7 @@ static void test_local_edits(void **state)
     assert_installs("", "");
     shell("cd data/edits && [ $(ls a.* | wc -l) = 100 ] && grep -q last a.* && [ -e only.0 ]");
     assert_ok(installer_scrub(fixture.installer, NULL));
-    shell("rmdir data/edits && grep -q old data/originals/a.*");
+    shell("grep -q last data/edits/a.* && grep -q old data/originals/a.*");
 }
 
 static void test_unusable_manifest(void **state)
@@ -207,6 +207,7 @@ static void test_takeover_of_equal_file(void **state)
     (void)state;
     shell("printf 1 >dir/a");
     assert_installs("a=1", "a=1");
+    assert_ok(installer_scrub(fixture.installer, NULL)); /* that content is still published */
     assert_installs("", "");
     shell("[ $(cat data/adopted/a.*) = 1 ]");
     assert_ok(installer_scrub(fixture.installer, NULL));
@@ -318,7 +319,7 @@ static void test_strays(void **state)
     assert_int_equal(inspect(), 0);
     assert_installs("p/ p/new=2", "other=x p/ p/huge= p/new=2 p/s/ p/s/pipe= p/unfinished=");
     assert_ok(installer_scrub(fixture.installer, NULL));
-    shell("rmdir data/deleted");
+    shell("grep -q 1 data/deleted/*");
 }
 
 static void test_strays_stay_without_a_copy(void **state)
