@@ -199,8 +199,8 @@ enum history_query_kind {
     /* Reads one page of the search for text in the same paths (mvcc/history/erasure_search.h), among
      * the versions after revision. The result has erasure. NOT_FOUND: as above. */
     HISTORY_ERASE_SEARCH,
-    /* As HISTORY_ERASE_PLAN, for exactly the versions that a search has found. The pins are those
-     * that have one of them. */
+    /* As HISTORY_ERASE_PLAN, for exactly the versions that a search up to revision has found. The
+     * pins are those that have one of them. */
     HISTORY_ERASE_FOUND_PLAN,
 };
 

@@ -563,7 +563,10 @@ static void note_pin(struct search *search, struct bytes copy)
         buf_append(&search->pins, bytes_of(&space, sizeof space));
 }
 
-static enum err_code take_found_version(struct search *search, const struct erasure_version *found)
+/* A file that was changed after the revision searched counts as current: a busy log has the text in
+ * versions that the search has not seen. */
+static enum err_code take_found_version(struct search *search, const struct erasure_version *found,
+                                        kv_rev searched)
 {
     struct bytes copied = pin_copied_key(found->key);
     struct loaded_key *key, *payer;
@@ -574,7 +577,7 @@ static enum err_code take_found_version(struct search *search, const struct eras
         return code;
     if (!version->ended && copied.size)
         note_pin(search, key->key);
-    else if (!version->ended)
+    else if (!copied.size && (!version->ended || version->ended > searched))
         erasure_list_remark(&search->list, ERASURE_CURRENT, key->key, BYTES_EMPTY);
     buf_append(&search->revisions, bytes_of(&version->mod.main, sizeof(kv_rev)));
     buf_append(&search->revisions, bytes_of(&version->ended, sizeof(kv_rev)));
@@ -582,12 +585,12 @@ static enum err_code take_found_version(struct search *search, const struct eras
     return code ? code : erasure_list_add_version(&search->list, key, version, payer);
 }
 
-static enum err_code take_found(struct search *search, struct bytes versions)
+static enum err_code take_found(struct search *search, const struct history_query *query)
 {
-    struct erasure_cursor cursor = {.list = cursor_of(versions)};
+    struct erasure_cursor cursor = {.list = cursor_of(query->versions)};
     enum err_code code = ERR_OK;
     while (!code && erasure_cursor_next(&cursor))
-        code = take_found_version(search, &cursor.version);
+        code = take_found_version(search, &cursor.version, query->revision);
     if (!code && cursor.list.failed)
         return err_set(search->source.err, ERR_INVALID, "the list of versions is malformed");
     return code;
@@ -694,8 +697,7 @@ enum err_code erasure_plan_run(const struct history_source *source,
     search.arena = &search.list.lives.arena;
     enum err_code code = erasure_paths_load(source, query, &search.paths);
     if (!code)
-        code = query->kind == HISTORY_ERASE_PLAN ? take_paths(&search)
-                                                 : take_found(&search, query->versions);
+        code = query->kind == HISTORY_ERASE_PLAN ? take_paths(&search) : take_found(&search, query);
     if (!code)
         code = erasure_list_add_all_unused(&search.list);
     if (!code)

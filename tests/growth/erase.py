@@ -68,6 +68,7 @@ def erasures(w: World, n: int) -> None:
     w.sh("r=$(cat m/.fs/revision); cp -al m/t m/links; $P restore --force $r m/links")
     w.row("erase -n of the folder, after the loss of links", LINEAR, "$P erase -n m/t", 3)
     w.row("erase of the folder, no scrub", LINEAR, lambda: erase_without_scrub("/t"))
+    w.sh("$P pin --delete kept m/t")
     w.row("erase of one file, with its scrub", LINEAR, f"echo >m{SECRET}; $P erase --yes m{SECRET}", probes=False)
 
 

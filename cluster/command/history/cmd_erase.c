@@ -329,6 +329,7 @@ static enum err_code take_plans(struct erase_command *command, struct scrub *scr
         (void)erasure_cursor_take(&found, SIZE_MAX, &part);
         struct history_query query = {.kind = command->text_file ? HISTORY_ERASE_FOUND_PLAN
                                                                  : HISTORY_ERASE_PLAN,
+                                      .revision = command->searched,
                                       .versions = buf_bytes(&part)};
         code = take_plan(command, query, scrub, report, err);
     } while (!code && found.list.rest.size && !found.list.failed);

@@ -234,6 +234,28 @@ static void the_versions_of_a_growing_file_share_the_search_of_their_pieces(void
     rig_free(rig);
 }
 
+static void a_file_that_changes_after_the_search_still_has_the_text(void **state)
+{
+    (void)state;
+    struct rig *rig = rig_new();
+    struct history_query query = {
+        .kind = HISTORY_ERASE_SEARCH, .scope.kind = HISTORY_EVERYTHING, .text = B("<content-1>")};
+    struct kv_request request = {.kind = KV_HISTORY_QUERY, .query = &query};
+    struct erasure_page page;
+    struct erasure_plan plan;
+    kv_rev searched = put(rig, "/d/log", ROW_SIZE);
+    assert_ok(read_page(rig, &query, &page));
+    append_piece(rig, "/d/log");
+    query.kind = HISTORY_ERASE_FOUND_PLAN;
+    query.revision = searched;
+    query.versions = page.versions;
+    assert_ok(store_read(rig->member.store, &request, 0));
+    assert_true(erasure_plan_decode(request.history->erasure, &rig->arena, &plan));
+    assert_int_equal(plan.items[0].kind, ERASURE_CURRENT);
+    kv_request_release(&request);
+    rig_free(rig);
+}
+
 static void bad_queries_are_refused(void **state)
 {
     (void)state;
@@ -262,6 +284,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_search_finds_exactly_the_versions_that_have_the_text),
         cmocka_unit_test(the_versions_of_a_growing_file_share_the_search_of_their_pieces),
+        cmocka_unit_test(a_file_that_changes_after_the_search_still_has_the_text),
         cmocka_unit_test(bad_queries_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
