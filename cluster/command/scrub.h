@@ -18,7 +18,7 @@ struct scrub {
     /* Further keys that lose content, sorted; an empty one stands for any. */
     const struct bytes *keys;
     size_t key_count;
-    bool takes_only_keys; /* the other files of the scopes keep their old versions */
+    bool takes_only_keys; /* no other file of the scopes has ever had the content */
     bool keeps_history;   /* of other files */
     bool ignores_absent;  /* hosts that are offline do not count for the exit status */
     kv_rev announced;     /* by scrub_hosts_announce; 0: no sync client is concerned */

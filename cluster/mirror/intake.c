@@ -116,7 +116,10 @@ static enum err_code take_source(struct intake *intake, const struct feed_source
     intake->source.rollout = intake->source.scrubbed = intake->source.erasure = 0;
     intake->rollout = source->rollout;
     intake->scrubbed = source->scrubbed;
-    intake->erasure = source->erasure;
+    /* Below this level, a member may erase without saying where. */
+    bool may_be_anywhere =
+        source->level < LEVEL_HISTORY_SPACE && source->scrubbed > source->erasure;
+    intake->erasure = may_be_anywhere ? source->scrubbed : source->erasure;
     intake->has_source = true;
     return ERR_OK;
 }

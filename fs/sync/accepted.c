@@ -2,8 +2,6 @@
  *
  *     tree    = source digest, setup, host
  *     source  = cluster id, adopted, output_changed, fallback, oldest_stored, is_withheld, erasure
- *
- * A number that the record lacks at its end is 0.
  */
 #include "fs/sync/accepted.h"
 
@@ -51,7 +49,8 @@ enum err_code accepted_open(struct accepted *self, const char *folder, struct er
     self->fallback = (kv_rev)cursor_le64(&record);
     self->oldest_stored = (kv_rev)cursor_le64(&record);
     self->is_withheld = cursor_le64(&record) != 0;
-    self->erasure = (kv_rev)cursor_le64(&record);
+    /* Up to 2.0 the record ends here, and each scrub has followed all erasures before it. */
+    self->erasure = record.rest.size ? (kv_rev)cursor_le64(&record) : self->oldest_stored;
     return ERR_OK;
 }
 

@@ -52,6 +52,7 @@ struct erase_command {
     struct buf text;
     struct buf versions, unpacked; /* as in erasure_page */
     kv_rev searched;               /* all versions up to this revision */
+    bool has_searched_all; /* nothing was compacted, so no host has a version that it has missed */
 };
 
 static const struct option_row options[] = {
@@ -244,6 +245,7 @@ static enum err_code search(struct erase_command *command, struct err *err)
         }
         if (!bookmark.size)
             command->searched = result.newest;
+        command->has_searched_all = result.floor <= 1;
         buf_append(&command->versions, page.versions);
         buf_append(query.revision ? &command->versions : &command->unpacked, page.unpacked);
         if (!page.bookmark.size)
@@ -378,7 +380,7 @@ static int erase(struct erase_command *command)
                           .retry = "repeat this command",
                           .scopes = command->scopes,
                           .scope_count = command->scope_count,
-                          .takes_only_keys = command->text_file != NULL,
+                          .takes_only_keys = command->has_searched_all,
                           .keeps_history = true,
                           .ignores_absent = command->ignores_absent};
     struct erase_report report = {.location = &command->invocation.location};

@@ -562,6 +562,22 @@ static void a_scrub_leaves_the_way_back(void **state)
     expect_file(FOLDER "conf", "good");
 }
 
+static void a_scrub_counts_as_an_erasure_in_the_prefix_only_below_level_10(void **state)
+{
+    (void)state;
+    struct feed_item item = {.kind = FEED_SOURCE, .source = state_of_host().source};
+    item.source.scrubbed = 2;
+    for (unsigned level = LEVEL_ERASURES; level <= LEVEL_HISTORY_SPACE; level++) {
+        struct buf message = {0};
+        item.source.level = level;
+        feed_item_encode(&item, &message);
+        mirror_receive(host.mirror, buf_bytes(&message));
+        buf_release(&message);
+        mirror_turn(host.mirror);
+        assert_int_equal(state_of_host().erasure, level == LEVEL_ERASURES ? 2 : 0);
+    }
+}
+
 static bool fallback_contains(const char *text)
 {
     for (unsigned slot = MIRROR_SLOT_FALLBACK; slot < MIRROR_SLOT_COUNT; slot++)
@@ -625,6 +641,7 @@ int main(void)
         TEST(it_returns_to_a_change_whose_confirmation_it_has_missed),
         TEST(it_follows_a_change_that_was_confirmed_without_it),
         TEST(a_scrub_leaves_the_way_back),
+        TEST(a_scrub_counts_as_an_erasure_in_the_prefix_only_below_level_10),
         TEST(a_scrub_of_older_revisions_leaves_only_the_confirmed_files),
         TEST(a_new_connection_confirms_no_outdated_copy),
     };
