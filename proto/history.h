@@ -224,8 +224,8 @@ struct history_query {
     bool want_notes;            /* LOG. EFFECTS: the result has priors */
     unsigned tested_traits;     /* LOG: enum history_trait, for history_point.absent_traits */
     struct bytes name;          /* PINS */
-    /* LOG with want_notes: if a publish has renamed the file of the scope, the note of that point
-     * gets the rename (mvcc/history/published_moves.h). */
+    /* LOG with want_notes: if a publish has renamed a file to the scope, which had none before, the
+     * note of that point gets the rename (mvcc/history/published_moves.h). */
     bool want_published_moves;
     struct bytes text, bookmark; /* ERASE_SEARCH; the bookmark is that of the previous page */
     struct bytes versions;       /* ERASE_FOUND_PLAN (erasure.h) */

@@ -21,6 +21,7 @@ include tests/cluster.mk
 include tests/commands.mk
 include tests/history.mk
 include tests/damage.mk
+include tests/erasure.mk
 include tests/fleet.mk
 include tests/mirror.mk
 include tests/fs.mk

@@ -64,7 +64,8 @@ static enum err_code digest_file(const struct history_source *source, struct pub
                                   source->err)))
         digest_add(&digest, value.data, value.size);
     file->is_erased = code == ERR_COMPACTED;
-    file->digest = code ? 0 : hash_bytes(digest.hash, buf_bytes(&digest.block));
+    file->digest =
+        code ? (uint64_t)file->head.erased_at : hash_bytes(digest.hash, buf_bytes(&digest.block));
     buf_release(&digest.block);
     return file->is_erased ? ERR_OK : code;
 }
@@ -161,54 +162,45 @@ static size_t count_equal(const struct published_file *files, const struct publi
     return count;
 }
 
-/* Returns how many files of that role have no partner. *ret is one of them. */
-static size_t find_single(struct published_file *files, size_t count, enum published_role role,
-                          struct published_file **ret)
+/* Returns the first file of that role, or NULL. */
+static struct published_file *find_role(struct published_file *files, size_t count,
+                                        enum published_role role)
 {
-    size_t found = 0;
-    for (struct published_file *file = files; file < files + count; file++)
-        if (file->role == role && !file->partner) {
-            *ret = file;
-            found++;
-        }
-    return found;
+    for (size_t i = 0; i < count; i++)
+        if (files[i].role == role)
+            return &files[i];
+    return NULL;
 }
 
-/* Pairs the created and the deleted file, if there is only one of each without a partner. */
-static void pair_singles(struct published_file *files, size_t count, bool must_be_erased)
+static void join_equals(struct published_file *files, size_t count)
 {
-    struct published_file *created = NULL, *deleted = NULL;
-    if (find_single(files, count, PUBLISHED_CREATED, &created) != 1 ||
-        find_single(files, count, PUBLISHED_DELETED, &deleted) != 1 ||
-        (must_be_erased && !deleted->is_erased))
-        return;
-    created->partner = deleted;
-    deleted->partner = created;
+    struct published_file *created = find_role(files, count, PUBLISHED_CREATED),
+                          *deleted = find_role(files, count, PUBLISHED_DELETED);
+    for (size_t i = 0; i < count; i++) {
+        files[i].equals = files;
+        files[i].equal_count = count;
+    }
+    if (count == 2 && created && deleted) {
+        created->partner = deleted;
+        deleted->partner = created;
+    }
 }
 
 /* All files have the same size. Their content is read only if that can find a pair. */
 static enum err_code pair_files(const struct history_source *source, struct published_file *files,
                                 size_t count)
 {
-    struct published_file *end = files + count, *any;
     enum err_code code = ERR_OK;
-    if (!find_single(files, count, PUBLISHED_CREATED, &any) ||
-        !find_single(files, count, PUBLISHED_DELETED, &any))
+    if (!find_role(files, count, PUBLISHED_CREATED) || !find_role(files, count, PUBLISHED_DELETED))
         return ERR_OK;
     for (size_t i = 0; i < count && !code; i++)
         code = digest_file(source, &files[i]);
     qsort(files, count, sizeof *files, by_content);
-    for (struct published_file *first = files; first < end && !first->is_erased;) {
-        size_t equal_count = count_equal(first, end);
-        for (size_t i = 0; i < equal_count; i++) {
-            first[i].equals = first;
-            first[i].equal_count = equal_count;
-        }
-        if (equal_count == 2)
-            pair_singles(first, equal_count, false);
-        first += equal_count;
+    for (size_t i = 0, same; i < count; i += same) {
+        same = count_equal(files + i, files + count);
+        if (!files[i].is_erased || files[i].head.erased_at)
+            join_equals(files + i, same);
     }
-    pair_singles(files, count, true);
     return code;
 }
 

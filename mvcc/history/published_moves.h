@@ -4,9 +4,8 @@
  *   - The revision has deleted one file and created another with the same content, which is not empty.
  *   - No other file that it has changed has that content, before or after.
  *
- * An erasure of the earlier name removes that evidence, and a second erasure must still find the name,
- * for example after a pin was released. So an erased file is also paired with a created one if these
- * two are the only ones of their size without a partner.
+ * An erasure removes that evidence, and its repetition must still find the earlier name, for example
+ * after a pin was released. So contents of one size that one entry has erased count as equal.
  */
 #ifndef MVCC_HISTORY_PUBLISHED_MOVES_H
 #define MVCC_HISTORY_PUBLISHED_MOVES_H
@@ -20,12 +19,12 @@ struct published_file {
     const struct published_file *partner; /* its other name, or NULL */
     struct published_file *equals;        /* all with its content, itself too; NULL: not compared */
     size_t equal_count;
+    bool is_erased; /* then its content is not known to equal that of others */
     bool is_marked; /* for the caller */
 
     /* private */
     struct head head;
     uint64_t digest;
-    bool is_erased;
 };
 
 struct published_moves {

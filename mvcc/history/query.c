@@ -98,7 +98,7 @@ static enum err_code add_published_move(const struct history_source *source, str
     struct buf note = {0};
     enum err_code code = published_moves_load(source, point->revision, &arena, &moves);
     const struct published_file *file = code ? NULL : published_moves_find(&moves, key);
-    if (file && file->partner) {
+    if (file && file->partner && !file->is_erased) {
         struct note_rename rename = {.from = file->partner->key, .to = key};
         buf_append(&note, point->note);
         note_encode(&(struct note){.renames = &rename, .rename_count = 1}, &note);
@@ -109,22 +109,20 @@ static enum err_code add_published_move(const struct history_source *source, str
     return code;
 }
 
-/* Tries each point that has created the file at key. That needs one read for each of its lives. */
-static enum err_code add_published_moves(const struct history_source *source, struct bytes key,
-                                         struct history_result *ret)
+/* Tries the oldest point, if that has created the first file at key. A name that had a file before
+ * keeps its own history in the log. */
+static enum err_code add_published_move_to_oldest(const struct history_source *source,
+                                                  struct bytes key, struct history_result *ret)
 {
-    kv_rev created = INT64_MAX; /* or deleted: what head describes has begun then */
-    struct head head = {0};
-    enum err_code code = ERR_OK;
-    for (struct history_point *point = ret->points; !code && point < ret->points + ret->count;
-         point++) {
-        if (point->revision < created &&
-            !(code = index_newest(source->view, key, point->revision, &head, source->err)))
-            created = head.is_tombstone ? head.mod.main : head.create_revision;
-        if (!code && point->revision == created && !head.is_tombstone)
-            code = add_published_move(source, key, point);
-    }
-    return code == ERR_NOT_FOUND ? ERR_OK : code;
+    struct history_point *oldest = &ret->points[ret->count - 1];
+    struct head head;
+    enum err_code code = index_newest(source->view, key, oldest->revision, &head, source->err);
+    if (code || head.is_tombstone || head.create_revision != oldest->revision)
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    code = index_newest(source->view, key, oldest->revision - 1, &head, source->err);
+    bool is_first =
+        code == ERR_NOT_FOUND || (!code && head.is_tombstone && head.mod.main <= source->floor);
+    return is_first ? add_published_move(source, key, oldest) : code;
 }
 
 static enum err_code run_log(const struct history_source *source, const struct history_query *query,
@@ -144,8 +142,8 @@ static enum err_code run_log(const struct history_source *source, const struct h
         }
     }
     note_reader_release(&notes);
-    if (!code && query->want_published_moves && query->scope.key.size)
-        code = add_published_moves(source, query->scope.key, ret);
+    if (!code && query->want_published_moves && query->scope.key.size && ret->count)
+        code = add_published_move_to_oldest(source, query->scope.key, ret);
     CHECK(code || !ret->next || ret->next < start);
     return code ? code : effect_test_traits(source, query, ret);
 }

@@ -339,6 +339,14 @@ static enum err_code take_plans(struct erase_command *command, struct scrub *scr
     return code;
 }
 
+/* Status 0 alone would hide a mistake in typing. */
+static void warn_if_nothing_found(const struct erase_command *command)
+{
+    if (command->text_file && !command->versions.size && !command->unpacked.size)
+        cmd_warn("erase", "no version has the text; unless it was erased before, check its "
+                          "spelling and the PATHs");
+}
+
 /* ---- erasing ---- */
 
 /* Returns the files that may have something to erase among their overwritten bytes. */
@@ -393,6 +401,7 @@ static int erase(struct erase_command *command)
         status = cmd_fail_reading("erase", code, &err);
     } else {
         status = scrub_finish(&scrub, report.floor, erase_report_sum_up(&report, true));
+        warn_if_nothing_found(command);
         status = erase_report_print_remarks(&report) ? CMD_FAILED : status;
     }
     erase_report_release(&report);
@@ -407,6 +416,7 @@ static void print_preview(struct erase_command *command, struct erase_report *re
     erase_report_print_files(report, to);
     fprintf(to, "%s\n", erase_report_sum_up(report, false));
     (void)fflush(to);
+    warn_if_nothing_found(command);
     while (erasure_cursor_next(&cursor))
         invocation_warn(&command->invocation, cursor.version.key,
                         "has the text among bytes that were overwritten; it would be saved again "

@@ -4,6 +4,7 @@
  * A host is "on trial" while it shows unconfirmed files. It keeps the confirmed ones in a second
  * copy, the fallback. Without a member, it returns to them by itself after FIRST_S, or after
  * LATER_S if a new connection has succeeded since its reload. */
+#include "proto/level.h"
 #include "tests/test.h"
 
 #include "cluster/mirror/mirror_internal.h"
