@@ -359,8 +359,8 @@ class Test:
         page = self.open(f"files?path=/app/leak/token&at={old}")
         page.wait_for(".patch", "secret")
         self.run("pin", "kept", old, "/app/leak")
-        erasure = subprocess.run([self.program, "erase", "--yes", folder], capture_output=True, check=False)
-        assert erasure.returncode == 1
+        erase = [str(self.program), "erase", "--data", str(self.work / "a/data"), "--yes", "/app/leak"]
+        assert subprocess.run(erase, capture_output=True, check=False).returncode == 1
         page.wait_for(".withheld", "the pin kept still shows it")
         page.wait_for("tbody tr", "created", "in pin kept")
         self.open("files?path=/app/leak/").wait_for("tbody tr", "gone", "in pin kept")

@@ -337,7 +337,7 @@ static void items_match_the_schema(void **state)
               "320cd80101e00102e80103f00104");
     check_put(
         (struct feed_item){
-            .source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, 0, false, 0, {0}},
+            .source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, 0, 0, false, 0, {0}},
             .point = {300, -2},
             .created = {3, 4},
             .key = BYTES_LITERAL("/x/a"),
