@@ -1,0 +1,1 @@
+"""Tests "concordfs erase" against a model that keeps every version. See README.md."""
