@@ -63,7 +63,7 @@ static void add_remark(struct search *search, struct remark remark)
 /* Names a deleted file that only may belong to the paths. */
 static void remark_on_similar(struct search *search, const struct key_life *life)
 {
-    if (life && !is_in_paths(search, life->key->key) && has_old_version(life))
+    if (!is_in_paths(search, life->key->key) && has_old_version(life))
         add_remark(search, (struct remark){ERASURE_SIMILAR, life->key->key, .life = life});
 }
 
@@ -234,7 +234,8 @@ static enum err_code load_life(struct search *search, struct bytes key, kv_rev r
     return code;
 }
 
-/* If several deleted files had the content of life, they are only named. */
+/* Deleted files that only may have had the content of life are named. One whose versions are all
+ * erased is taken, so that a repeated erasure finds its copies in pins. */
 static enum err_code find_published_name(struct search *search, const struct key_life *life,
                                          struct bytes *ret)
 {
@@ -247,9 +248,12 @@ static enum err_code find_published_name(struct search *search, const struct key
     file->equals->is_marked = true;
     for (size_t i = 0; i < file->equal_count && !code; i++) {
         struct key_life *deleted = NULL;
-        if (file->equals[i].role == PUBLISHED_DELETED)
+        if (file->equals[i].role == PUBLISHED_DELETED && !file->equals[i].partner)
             code = load_life(search, file->equals[i].key, life->first - 1, &deleted);
-        remark_on_similar(search, deleted);
+        if (deleted && has_old_version(deleted))
+            remark_on_similar(search, deleted);
+        else if (deleted)
+            lives_take(&search->list.lives, deleted);
     }
     return code;
 }
@@ -485,8 +489,16 @@ static enum err_code remark_if_outside(struct search *search, const struct key_l
     if (life_is_current(life))
         return life->count > 1 ? remark_on_links(search, life) : ERR_OK;
     enum err_code code = find_destination(search, life, &moved);
-    if (!code && moved && has_content(&moved->versions[moved->count - 1]))
-        add_remark(search, (struct remark){ERASURE_MOVED, life->key->key, moved->key->key, moved});
+    if (code || !moved || !has_content(&moved->versions[moved->count - 1]))
+        return code;
+    /* If an editor has moved the file aside there, its content lives on under the name that it had. */
+    struct kv_name replaced = {0};
+    struct key_life *current = NULL;
+    if (!life_is_current(moved) && !(code = find_successor(search, moved, &replaced)) &&
+        replaced.successor.size)
+        code = load_life(search, replaced.successor, search->source.newest, &current);
+    add_remark(search, (struct remark){ERASURE_MOVED, life->key->key,
+                                       (current ? current : moved)->key->key, moved});
     return code;
 }
 

@@ -64,8 +64,7 @@ static enum err_code digest_file(const struct history_source *source, struct pub
                                   source->err)))
         digest_add(&digest, value.data, value.size);
     file->is_erased = code == ERR_COMPACTED;
-    file->digest =
-        code ? (uint64_t)file->head.erased_at : hash_bytes(digest.hash, buf_bytes(&digest.block));
+    file->digest = code ? 0 : hash_bytes(digest.hash, buf_bytes(&digest.block));
     buf_release(&digest.block);
     return file->is_erased ? ERR_OK : code;
 }
@@ -172,17 +171,11 @@ static struct published_file *find_role(struct published_file *files, size_t cou
     return NULL;
 }
 
-static void join_equals(struct published_file *files, size_t count)
+static void pair(struct published_file two[2])
 {
-    struct published_file *created = find_role(files, count, PUBLISHED_CREATED),
-                          *deleted = find_role(files, count, PUBLISHED_DELETED);
-    for (size_t i = 0; i < count; i++) {
-        files[i].equals = files;
-        files[i].equal_count = count;
-    }
-    if (count == 2 && created && deleted) {
-        created->partner = deleted;
-        deleted->partner = created;
+    if (find_role(two, 2, PUBLISHED_CREATED) && find_role(two, 2, PUBLISHED_DELETED)) {
+        two[0].partner = &two[1];
+        two[1].partner = &two[0];
     }
 }
 
@@ -196,10 +189,15 @@ static enum err_code pair_files(const struct history_source *source, struct publ
     for (size_t i = 0; i < count && !code; i++)
         code = digest_file(source, &files[i]);
     qsort(files, count, sizeof *files, by_content);
-    for (size_t i = 0, same; i < count; i += same) {
-        same = count_equal(files + i, files + count);
-        if (!files[i].is_erased || files[i].head.erased_at)
-            join_equals(files + i, same);
+    bool has_erased = files[count - 1].is_erased;
+    for (size_t first = 0, same; first < count; first += same) {
+        same = count_equal(files + first, files + count);
+        if (same == 2 && !files[first].is_erased)
+            pair(files + first);
+        for (size_t i = first; i < first + same; i++) {
+            files[i].equals = has_erased ? files : files + first;
+            files[i].equal_count = has_erased ? count : same;
+        }
     }
     return code;
 }

@@ -4,8 +4,7 @@
  *   - The revision has deleted one file and created another with the same content, which is not empty.
  *   - No other file that it has changed has that content, before or after.
  *
- * An erasure removes that evidence, and its repetition must still find the earlier name, for example
- * after a pin was released. So contents of one size that one entry has erased count as equal.
+ * Erased content cannot be compared. It has no partner, and may equal any content of its size.
  */
 #ifndef MVCC_HISTORY_PUBLISHED_MOVES_H
 #define MVCC_HISTORY_PUBLISHED_MOVES_H
@@ -17,14 +16,14 @@ struct published_file {
     struct bytes key;
     enum published_role { PUBLISHED_CREATED, PUBLISHED_DELETED, PUBLISHED_MODIFIED } role;
     const struct published_file *partner; /* its other name, or NULL */
-    struct published_file *equals;        /* all with its content, itself too; NULL: not compared */
+    struct published_file *equals;        /* all that may have its content, itself too; or NULL */
     size_t equal_count;
-    bool is_erased; /* then its content is not known to equal that of others */
     bool is_marked; /* for the caller */
 
     /* private */
     struct head head;
     uint64_t digest;
+    bool is_erased;
 };
 
 struct published_moves {

@@ -98,7 +98,7 @@ static enum err_code add_published_move(const struct history_source *source, str
     struct buf note = {0};
     enum err_code code = published_moves_load(source, point->revision, &arena, &moves);
     const struct published_file *file = code ? NULL : published_moves_find(&moves, key);
-    if (file && file->partner && !file->is_erased) {
+    if (file && file->partner) {
         struct note_rename rename = {.from = file->partner->key, .to = key};
         buf_append(&note, point->note);
         note_encode(&(struct note){.renames = &rename, .rename_count = 1}, &note);
