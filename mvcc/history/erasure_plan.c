@@ -234,8 +234,16 @@ static enum err_code load_life(struct search *search, struct bytes key, kv_rev r
     return code;
 }
 
-/* Deleted files that only may have had the content of life are named. One whose versions are all
- * erased is taken, so that a repeated erasure finds its copies in pins. */
+/* Makes the hosts and pins of a key outside the paths count. */
+static void note_earlier_name(struct search *search, struct loaded_key *key)
+{
+    struct key_interval keys = key_interval_of(search->arena, key->key);
+    buf_append(&search->list.intervals, bytes_of(&keys, sizeof keys));
+    key->is_earlier_name = true;
+}
+
+/* Deleted files that only may have had the content of life are never taken. They are named, unless
+ * they are erased already: a repeated erasure then still looks for their copies in pins. */
 static enum err_code find_published_name(struct search *search, const struct key_life *life,
                                          struct bytes *ret)
 {
@@ -248,12 +256,12 @@ static enum err_code find_published_name(struct search *search, const struct key
     file->equals->is_marked = true;
     for (size_t i = 0; i < file->equal_count && !code; i++) {
         struct key_life *deleted = NULL;
-        if (file->equals[i].role == PUBLISHED_DELETED && !file->equals[i].partner)
+        if (file->equals[i].role == PUBLISHED_DELETED)
             code = load_life(search, file->equals[i].key, life->first - 1, &deleted);
         if (deleted && has_old_version(deleted))
             remark_on_similar(search, deleted);
-        else if (deleted)
-            lives_take(&search->list.lives, deleted);
+        else if (deleted && !is_in_paths(search, deleted->key->key))
+            note_earlier_name(search, deleted->key);
     }
     return code;
 }
@@ -493,12 +501,12 @@ static enum err_code remark_if_outside(struct search *search, const struct key_l
         return code;
     /* If an editor has moved the file aside there, its content lives on under the name that it had. */
     struct kv_name replaced = {0};
-    struct key_life *current = NULL;
+    struct key_life *saved = NULL;
     if (!life_is_current(moved) && !(code = find_successor(search, moved, &replaced)) &&
         replaced.successor.size)
-        code = load_life(search, replaced.successor, search->source.newest, &current);
+        code = load_life(search, replaced.successor, moved->last, &saved);
     add_remark(search, (struct remark){ERASURE_MOVED, life->key->key,
-                                       (current ? current : moved)->key->key, moved});
+                                       (saved ? saved : moved)->key->key, moved});
     return code;
 }
 
@@ -516,9 +524,7 @@ static enum err_code expand(struct search *search, const struct key_life *life, 
     if (has_outside && is_in_paths(search, name)) {
         code = remark_if_outside(search, life);
     } else if (has_outside) {
-        struct key_interval keys = key_interval_of(search->arena, name);
-        buf_append(&search->list.intervals, bytes_of(&keys, sizeof keys));
-        life->key->is_earlier_name = true;
+        note_earlier_name(search, life->key);
     }
     if (!code && has_outside)
         code = take_lost_links(search, life);
@@ -637,7 +643,7 @@ static enum err_code compare_copy(struct search *search, const struct history_pi
     const struct key_life *life = loaded ? lives_find_at(loaded, pin->source) : NULL;
     struct tree_side pinned, current;
     unsigned aspects = 0;
-    if (life && !life->is_taken)
+    if (life && !life->is_taken && has_content(life->versions))
         return ERR_OK;
     arena_clear(source->arena);
     enum err_code code = tree_side_at(source, key, pin->revision, false, &pinned);

@@ -192,7 +192,7 @@ static enum err_code pair_files(const struct history_source *source, struct publ
     bool has_erased = files[count - 1].is_erased;
     for (size_t first = 0, same; first < count; first += same) {
         same = count_equal(files + first, files + count);
-        if (same == 2 && !files[first].is_erased)
+        if (same == 2 && !has_erased)
             pair(files + first);
         for (size_t i = first; i < first + same; i++) {
             files[i].equals = has_erased ? files : files + first;

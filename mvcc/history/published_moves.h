@@ -4,7 +4,7 @@
  *   - The revision has deleted one file and created another with the same content, which is not empty.
  *   - No other file that it has changed has that content, before or after.
  *
- * Erased content cannot be compared. It has no partner, and may equal any content of its size.
+ * Erased content cannot be compared. It may equal any content of its size, so none of these is paired.
  */
 #ifndef MVCC_HISTORY_PUBLISHED_MOVES_H
 #define MVCC_HISTORY_PUBLISHED_MOVES_H
