@@ -25,6 +25,7 @@ struct search {
     struct erasure_paths paths;
     struct buf originals; /* of struct original: their copies are still to be taken */
     struct buf revisions; /* of kv_rev: those that have changed their files */
+    struct buf doubted;   /* of struct key_life *: their earlier names are still to be found */
     struct buf remarks;   /* of struct remark */
     struct buf pins;      /* of struct bytes: how the found copies of existing pins begin */
 };
@@ -242,8 +243,22 @@ static void note_earlier_name(struct search *search, struct loaded_key *key)
     key->is_earlier_name = true;
 }
 
-/* Deleted files that only may have had the content of life are never taken. They are named, unless
- * they are erased already: a repeated erasure then still looks for their copies in pins. */
+/* An ended life that only may precede a taken one is never taken. It is named, unless it is erased
+ * already: a repeated erasure then still looks for its copies in pins. life may be NULL. */
+static void doubt(struct search *search, struct key_life *life)
+{
+    if (!life || life->is_doubted || life_is_current(life) || is_in_paths(search, life->key->key))
+        return;
+    life->is_doubted = !has_old_version(life);
+    if (!life->is_doubted) {
+        remark_on_similar(search, life);
+        return;
+    }
+    note_earlier_name(search, life->key);
+    buf_append(&search->doubted, bytes_of((const void *)&life, sizeof(struct key_life *)));
+}
+
+/* *ret is the certain earlier name of life, or stays empty. */
 static enum err_code find_published_name(struct search *search, const struct key_life *life,
                                          struct bytes *ret)
 {
@@ -258,10 +273,25 @@ static enum err_code find_published_name(struct search *search, const struct key
         struct key_life *deleted = NULL;
         if (file->equals[i].role == PUBLISHED_DELETED)
             code = load_life(search, file->equals[i].key, life->first - 1, &deleted);
-        if (deleted && has_old_version(deleted))
-            remark_on_similar(search, deleted);
-        else if (deleted && !is_in_paths(search, deleted->key->key))
-            note_earlier_name(search, deleted->key);
+        doubt(search, deleted);
+    }
+    return code;
+}
+
+static enum err_code follow_doubted(struct search *search)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < search->doubted.size / sizeof(struct key_life *) && !code; i++) {
+        const struct key_life *life = ((struct key_life **)(void *)search->doubted.data)[i];
+        struct key_life *earlier = NULL;
+        struct bytes previous;
+        arena_clear(search->source.arena);
+        code = life_find_previous_name(&search->source, life, &previous);
+        if (!code && !previous.size)
+            code = find_published_name(search, life, &previous);
+        if (!code && previous.size)
+            code = load_life(search, previous, life->first - 1, &earlier);
+        doubt(search, earlier);
     }
     return code;
 }
@@ -565,6 +595,8 @@ static enum err_code take_paths(struct search *search)
         code = take_copies(search);
     if (!code)
         code = expand_all(search);
+    if (!code)
+        code = follow_doubted(search);
     list_remarks(search);
     search->list.names_sharers = true;
     return code ? code : erasure_list_add_copies(&search->list);
@@ -643,7 +675,7 @@ static enum err_code compare_copy(struct search *search, const struct history_pi
     const struct key_life *life = loaded ? lives_find_at(loaded, pin->source) : NULL;
     struct tree_side pinned, current;
     unsigned aspects = 0;
-    if (life && !life->is_taken && has_content(life->versions))
+    if (life && !life->is_taken && !life->is_doubted)
         return ERR_OK;
     arena_clear(source->arena);
     enum err_code code = tree_side_at(source, key, pin->revision, false, &pinned);
@@ -726,6 +758,7 @@ enum err_code erasure_plan_run(const struct history_source *source,
         code = finish(&search, ret);
     buf_release(&search.originals);
     buf_release(&search.revisions);
+    buf_release(&search.doubted);
     buf_release(&search.remarks);
     buf_release(&search.pins);
     hash_table_release(&search.marks);

@@ -20,7 +20,9 @@ struct key_life {
     kv_rev first, last; /* the revisions at which it exists; none if one revision has done both */
     struct life_version *versions; /* newest first */
     size_t count;
-    bool is_taken;  /* by an erasure */
+    bool is_taken; /* by an erasure */
+    bool
+        is_doubted; /* by an erasure: it is erased already, and may be an earlier life of a taken one */
     bool is_spared; /* of a piece: a version that stays uses it */
     struct key_life *next_taken;
 };
