@@ -55,6 +55,14 @@ static bool has_old_version(const struct key_life *life)
     return false;
 }
 
+static bool has_version_up_to(const struct key_life *life, kv_rev revision)
+{
+    for (size_t i = 0; i < life->count; i++)
+        if (life->versions[i].mod.main <= revision && has_content(&life->versions[i]))
+            return true;
+    return false;
+}
+
 /* The keys of remark last for the search. */
 static void add_remark(struct search *search, struct remark remark)
 {
@@ -520,14 +528,15 @@ static enum err_code remark_on_links(struct search *search, const struct key_lif
     return code;
 }
 
-/* The oldest version of a destination has what was moved there. */
+/* A destination has the content in the version with which it arrived, and a link in all up to then. */
 static enum err_code remark_if_outside(struct search *search, const struct key_life *life)
 {
     struct key_life *moved;
     if (life_is_current(life))
         return life->count > 1 ? remark_on_links(search, life) : ERR_OK;
     enum err_code code = find_destination(search, life, &moved);
-    if (code || !moved || !has_content(&moved->versions[moved->count - 1]))
+    if (code || !moved ||
+        !has_version_up_to(moved, moved->first > life->last ? moved->first : life->last + 1))
         return code;
     /* If an editor has moved the file aside there, its content lives on under the name that it had. */
     struct kv_name replaced = {0};

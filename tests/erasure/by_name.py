@@ -45,9 +45,11 @@ class ByName(Erasure):
             if any(is_below(file.path, *self.tops) and file.data and not model.is_current(file) for file in pin.files):
                 cell("pin with an old version is named", name in report.pins, name, self.tops)
 
-    def survivors(self) -> list[File]:
-        """Returns all that can still be read."""
+    def survivors(self, report: Report) -> list[File]:
+        """Returns all that can still be read, and what deleted pins have left of files outside the PATHs."""
         return [*self.model.files.values(), *(file for pin in self.model.pins.values() for file in pin.files),
+                *(file for file in self.model.released
+                  if not is_below(file.path, *self.tops) and file.path not in report.listed),
                 *(span.file for span in self.model.spans if span.readable())]
 
     def tokens_kept_by(self, file: File, report: Report) -> set[bytes]:
@@ -65,7 +67,7 @@ class ByName(Erasure):
                     origins.setdefault(token, set()).update([self.model.origin(span.file)] if span in self.taken else [])
         secrets = set(origins).difference(*(self.content.tokens_in(file.data) for file in self.held))
         names_keepers = bool(report.moves or report.links or report.copies or report.pins)
-        for file in self.survivors():
+        for file in self.survivors(report):
             tokens = self.tokens_kept_by(file, report) & secrets
             is_inside = is_below(file.path, *self.tops)
             if names_keepers or file.path in report.only_named or (is_inside and self.model.is_current(file)):

@@ -258,7 +258,9 @@ class Change:
     def unpin(self) -> None:
         if self.model.pins:
             name = self.random.choice(sorted(self.model.pins))
-            key = os.path.normpath(f"/{TOP}/{self.model.pins.pop(name).top}")
+            pin = self.model.pins.pop(name)
+            self.model.released += pin.files
+            key = os.path.normpath(f"/{TOP}/{pin.top}")
             self.cluster.must("pin", "--data", self.cluster.data(self.member), "--delete", name, key)
 
 

@@ -55,6 +55,7 @@ class Model:
     def __init__(self) -> None:
         self.files: dict[str, File] = {}
         self.pins: dict[str, Pin] = {}
+        self.released: list[File] = []  # the copies of deleted pins
         self.states: list[State] = []
         self.spans: list[Span] = []
         self.open_spans: dict[File, Span] = {}
