@@ -90,6 +90,18 @@ static enum err_code scope_validate(const struct history_scope *scope, struct er
     return ERR_OK;
 }
 
+struct history_pin *history_pins_copy(const struct history_pin *pins, size_t count,
+                                      struct arena *arena)
+{
+    struct history_pin *copies = ARENA_NEW_ARRAY(arena, struct history_pin, count);
+    for (size_t i = 0; i < count; i++) {
+        copies[i] = pins[i];
+        copies[i].name = arena_copy(arena, pins[i].name);
+        copies[i].scope.key = arena_copy(arena, pins[i].scope.key);
+    }
+    return copies;
+}
+
 size_t history_run_size(const kv_rev *revisions, size_t count)
 {
     CHECK(count > 0);

@@ -370,6 +370,9 @@ struct history_scope history_parent_of(struct bytes key);
 bool history_is_within(struct bytes key, struct bytes folder);
 bool history_scope_contains(const struct history_scope *scope, struct bytes key);
 bool history_scope_equal(const struct history_scope *left, const struct history_scope *right);
+/* Returns a copy of the pins of a result, with their names and keys, in arena. */
+struct history_pin *history_pins_copy(const struct history_pin *pins, size_t count,
+                                      struct arena *arena);
 /* Returns how many of count revisions, at least one, are the first run of HISTORY_EFFECTS. */
 size_t history_run_size(const kv_rev *revisions, size_t count);
 /* Returns the aspects in which two states of a file, or of a folder, differ, except the content. */

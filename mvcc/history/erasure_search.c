@@ -48,8 +48,7 @@ struct search {
 static bool has_text(struct search *search, struct bytes data)
 {
     search->searched += data.size;
-    return data.size >= search->text.size &&
-           memmem(data.data, data.size, search->text.data, search->text.size);
+    return data.size && memmem(data.data, data.size, search->text.data, search->text.size);
 }
 
 /* ---- the memo ---- */

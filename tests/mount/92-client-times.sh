@@ -100,7 +100,7 @@ unmount hooked
 unmount checked
 write_old kept KEPT
 mv "$app/other/twin" "$app/other/moved"
-ends 0 concordfs compact --scrub --yes
+ends 0 concordfs compact --scrub --yes --ignore-absent
 build
 join hooked
 join checked

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cluster/command/history/reader.h"
 #include "cluster/command/scrub.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
@@ -11,11 +10,12 @@
 
 #define ERASE_IT_TOO "if it has the secret, correct it, and erase that path too"
 
-#define FOR_EACH_ITEM(item, report)                                                                \
-    for (const struct erasure_item *item = (const void *)(report)->items.data;                     \
-         (report)->items.size &&                                                                   \
-         (const uint8_t *)(item) < (report)->items.data + (report)->items.size;                    \
-         (item)++)
+/* Returns the item at index, or NULL behind the last one. */
+static const struct erasure_item *item_at(const struct erase_report *report, size_t index)
+{
+    const struct erasure_item *items = (const void *)report->items.data;
+    return index < report->items.size / sizeof *items ? &items[index] : NULL;
+}
 
 void erase_report_release(struct erase_report *report)
 {
@@ -31,7 +31,7 @@ static void add_pin(struct erase_report *report, const struct history_pin *pin)
     for (size_t i = 0; i < report->pins.size / sizeof *pin; i++)
         if (known[i].revision == pin->revision)
             return;
-    buf_append(&report->pins, bytes_of(reader_copy_pins(pin, 1, &report->arena), sizeof *pin));
+    buf_append(&report->pins, bytes_of(history_pins_copy(pin, 1, &report->arena), sizeof *pin));
 }
 
 void erase_report_add(struct erase_report *report, const struct erasure_plan *plan,
@@ -49,8 +49,9 @@ void erase_report_add(struct erase_report *report, const struct erasure_plan *pl
 
 const struct bytes *erase_report_keys(struct erase_report *report, size_t *ret_count)
 {
+    const struct erasure_item *item;
     buf_clear(&report->keys);
-    FOR_EACH_ITEM(item, report)
+    for (size_t i = 0; (item = item_at(report, i)); i++)
         if (item->kind == ERASURE_FILE)
             buf_append(&report->keys, bytes_of(&item->key, sizeof item->key));
     *ret_count = report->keys.size / sizeof(struct bytes);
@@ -72,8 +73,9 @@ static const char *path_of(struct erase_report *report, struct bytes key)
 
 void erase_report_print_files(struct erase_report *report, FILE *to)
 {
+    const struct erasure_item *item;
     size_t count = 0;
-    FOR_EACH_ITEM(item, report) {
+    for (size_t i = 0; (item = item_at(report, i)); i++) {
         if (!item->version_count && !item->bytes)
             continue;
         if (!count++)
@@ -90,8 +92,9 @@ void erase_report_print_files(struct erase_report *report, FILE *to)
 
 const char *erase_report_sum_up(struct erase_report *report, bool is_done)
 {
+    const struct erasure_item *item;
     uint64_t versions = 0, bytes = 0;
-    FOR_EACH_ITEM(item, report) {
+    for (size_t i = 0; (item = item_at(report, i)); i++) {
         versions += item->version_count;
         bytes += item->bytes;
     }
@@ -145,11 +148,12 @@ static bool is_only_named(const struct erasure_item *item)
 bool erase_report_print_remarks(struct erase_report *report)
 {
     size_t pin_count = report->pins.size / sizeof(struct history_pin), file_count = 0;
+    const struct erasure_item *item;
     (void)fflush(stdout);
-    FOR_EACH_ITEM(item, report)
+    for (size_t i = 0; (item = item_at(report, i)); i++)
         if (is_only_named(item))
             print_remark(report, item);
-    FOR_EACH_ITEM(item, report)
+    for (size_t i = 0; (item = item_at(report, i)); i++)
         if (item->kind >= ERASURE_MOVED && !is_only_named(item)) {
             print_remark(report, item);
             file_count++;

@@ -208,15 +208,3 @@ enum err_code reader_has_existed(struct client *client, struct history_scope sco
     *ret = code == ERR_OK && (result.count || result.next);
     return code || *ret ? code : reader_exists(client, scope, result.newest, ret, err);
 }
-
-struct history_pin *reader_copy_pins(const struct history_pin *pins, size_t count,
-                                     struct arena *arena)
-{
-    struct history_pin *copies = ARENA_NEW_ARRAY(arena, struct history_pin, count);
-    for (size_t i = 0; i < count; i++) {
-        copies[i] = pins[i];
-        copies[i].name = arena_copy(arena, pins[i].name);
-        copies[i].scope.key = arena_copy(arena, pins[i].scope.key);
-    }
-    return copies;
-}

@@ -77,8 +77,5 @@ enum err_code reader_exists(struct client *client, struct history_scope scope, k
  * is_local, it needs no quorum. */
 enum err_code reader_has_existed(struct client *client, struct history_scope scope, bool is_local,
                                  bool *ret, struct err *err) MUST_USE;
-/* Returns a copy of the pins of a result, which outlasts the client's next call. */
-struct history_pin *reader_copy_pins(const struct history_pin *pins, size_t count,
-                                     struct arena *arena);
 
 #endif

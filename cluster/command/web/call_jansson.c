@@ -217,7 +217,7 @@ enum err_code call_name_pins(struct web_call *call)
         count ? client_query_history(&call->client, &query, &result, &call->err) : ERR_OK;
     if (code || !count)
         return code;
-    const struct history_pin *pins = reader_copy_pins(result.pins, result.count, &call->arena);
+    const struct history_pin *pins = history_pins_copy(result.pins, result.count, &call->arena);
     for (size_t pin = 0; pin < result.count; pin++)
         for (size_t i = 0; i < count && !code; i++)
             code = name_pin(call, &pins[pin], &versions[i]);

@@ -35,7 +35,7 @@ function lines(patch) {
  * @param {boolean} hasOwnCommand whether it offers a restore of this file alone
  */
 function fileCard(file, at, hasOwnCommand) {
-  const pin = file.pin ?? file.earlierPin;
+  const pin = file.pin || file.earlierPin;
   const shown = file.patch === null || pin ? [] : lines(file.patch);
   return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", visible(file.text)), erasedMark(file)],
     [link("history", {path: file.key}, "History"),

@@ -69,7 +69,7 @@ export function summaryOf({summary, count}) {
 function commandItem(command) {
   const params = {command: String(command.revision), path: command.path || undefined};
   const erased = command.changes.filter(change => change.isErased);
-  const summary = tag("summary", summaryOf(command), erasedMark(erased.find(c => c.pin) ?? {isErased: erased.length > 0}),
+  const summary = tag("summary", summaryOf(command), erasedMark(erased.find(c => c.pin) || {isErased: erased.length > 0}),
     command.isPartial && tag("span.muted", " (one part of a long run)"));
   const details = tag("details.expandable", summary,
     undoCommand(command) || tag("p", link("diff", params, "Show the whole command, and its undo")),
