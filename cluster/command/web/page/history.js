@@ -68,8 +68,8 @@ export function summaryOf({summary, count}) {
 /** @param {Command} command */
 function commandItem(command) {
   const params = {command: String(command.revision), path: command.path || undefined};
-  const erased = command.changes.filter(change => change.isErased);
-  const summary = tag("summary", summaryOf(command), erasedMark(erased.find(c => c.pin) || {isErased: erased.length > 0}),
+  const erased = command.changes.filter(change => change.isErased), isErased = erased.length > 0;
+  const summary = tag("summary", summaryOf(command), erasedMark(erased.find(c => c.pin) || {isErased}),
     command.isPartial && tag("span.muted", " (one part of a long run)"));
   const details = tag("details.expandable", summary,
     undoCommand(command) || tag("p", link("diff", params, "Show the whole command, and its undo")),
