@@ -73,4 +73,4 @@ UNIT += tests/unit/fs/history/test_caches
 tests_unit_fs_history_test_caches_LDADD = $(SIM_MOUNT_LDADD)
 
 # The fixture of the commands log, diff, restore, revision and pin.
-EXTRA_DIST += tests/script/history.sh
+EXTRA_DIST += tests/script/history.sh tests/script/publish.sh

@@ -275,6 +275,9 @@ SHORT_TESTS = \
 	tests/script/publish-access \
 	tests/script/publish-departed \
 	tests/script/publish-modes \
+	tests/script/publish-chmod \
+	tests/script/publish-ignored \
+	tests/script/publish-replay \
 	tests/script/publish-nginx \
 	tests/script/publish-pages \
 	tests/script/publish-parts \

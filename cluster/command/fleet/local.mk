@@ -19,6 +19,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/policy_text.c cluster/command/fleet/policy_text.h \
 	cluster/command/fleet/publish_content.c cluster/command/fleet/publish_content.h \
 	cluster/command/fleet/publish_limits.c cluster/command/fleet/publish_limits.h \
+	cluster/command/fleet/publish_chmod.c cluster/command/fleet/publish_chmod.h \
 	cluster/command/fleet/publish_modes.c cluster/command/fleet/publish_modes.h \
 	cluster/command/fleet/publish_pauses.c cluster/command/fleet/publish_pauses.h \
 	cluster/command/fleet/publish_plan.c cluster/command/fleet/publish_plan.h \
@@ -31,7 +32,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/publish_wait.c cluster/command/fleet/publish_wait.h \
 	cluster/command/fleet/pattern_slips.c cluster/command/fleet/pattern_slips.h \
 	cluster/command/fleet/pause_admin.c cluster/command/fleet/pause_admin.h \
-	cluster/command/fleet/publish_warnings.c cluster/command/fleet/publish_warnings.h \
+	cluster/command/fleet/publish_findings.c cluster/command/fleet/publish_findings.h \
 	cluster/command/fleet/rollout_admin.c cluster/command/fleet/rollout_admin.h \
 	cluster/command/fleet/rollout_advice.c cluster/command/fleet/rollout_advice.h \
 	cluster/command/fleet/staged_files.c cluster/command/fleet/staged_files.h \

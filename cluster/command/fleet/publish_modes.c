@@ -60,10 +60,15 @@ mode_t publish_modes_of_top(const struct meta *top)
     return allowed_in(top);
 }
 
-bool publish_modes_is_more_readable(mode_t mode, mode_t source_mode, bool is_directory)
+mode_t publish_modes_default(const struct meta *meta)
+{
+    return meta->type == META_DIRECTORY ? 0755 : 0644;
+}
+
+bool publish_modes_is_more_readable(mode_t mode, mode_t other_mode, bool is_directory)
 {
     mode_t others = is_directory ? S_IROTH | S_IXOTH : S_IROTH;
-    mode_t granted = source_mode | (source_mode & others) << 3; /* others include the group */
+    mode_t granted = other_mode | (other_mode & others) << 3; /* others include the group */
     return mode & ~granted & (others | others << 3);
 }
 

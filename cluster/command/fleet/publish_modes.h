@@ -1,4 +1,4 @@
-/* The permissions that a publish gives, takes away and warns of, unless it has --preserve.
+/* The permissions that a publish gives, takes away and warns of, unless the user states them.
  *
  * The modes of a checkout say little about what its author wants: git stores only the execute bit,
  * and several CI runners clone with umask 0. So write permission for anyone but the owner has to be
@@ -29,9 +29,11 @@ mode_t publish_modes_of_new(mode_t source_mode, const struct meta *file, const s
 /* Returns the permissions that the top folder may keep. Its source is often a temporary folder of
  * mode 700, and a credential cannot see its parent, so only its own record counts. */
 mode_t publish_modes_of_top(const struct meta *top);
+/* Returns the mode that a mount shows by default if none is stored. */
+mode_t publish_modes_default(const struct meta *meta);
 
-/* Returns true if mode lets users read who cannot read the source. */
-bool publish_modes_is_more_readable(mode_t mode, mode_t source_mode, bool is_directory);
+/* Returns true if mode lets users read who cannot with other_mode. */
+bool publish_modes_is_more_readable(mode_t mode, mode_t other_mode, bool is_directory);
 bool publish_modes_is_writable_by_all(const struct meta *meta);
 bool publish_modes_admits_only_owner(const struct meta *folder);
 /* Returns true if the group of a file can write it, but is no team: it is root's group or none, and

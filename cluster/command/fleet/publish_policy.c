@@ -3,8 +3,9 @@
 #include "cluster/command/terminal.h"
 #include "proto/rollout_pause.h"
 
-static bool is_covered(const struct rollout_list *list, struct bytes key)
+bool publish_policy_covers(const struct publish_policy *policy, struct bytes key)
 {
+    const struct rollout_list *list = &policy->list;
     for (size_t i = 0; i < list->count; i++) {
         struct history_scope scope = history_scope_of_directory(list->folders[i]);
         if (history_scope_contains(&scope, key))
@@ -21,7 +22,7 @@ static enum err_code check_coverage(struct invocation *invocation, struct publis
     publish_policy_release(policy);
     enum err_code code = rollout_list_read(&invocation->client, &policy->list, err);
     for (size_t i = 0; i < changes->count; i++)
-        covered += is_covered(&policy->list, changes->items[i].difference.key);
+        covered += publish_policy_covers(policy, changes->items[i].difference.key);
     policy->is_staged = covered > 0;
     if (!code && rolls_back && covered && covered < changes->count)
         return err_set(err, ERR_INVALID,

@@ -25,6 +25,8 @@ enum err_code publish_policy_repeat(struct publish_plan *plan, struct bytes paus
 enum err_code publish_policy_check(struct invocation *invocation, struct publish_policy *policy,
                                    const struct publish_plan *plan, bool rolls_back,
                                    struct err *err) MUST_USE;
+/* Returns true if a policy of list has key in its folder. */
+bool publish_policy_covers(const struct publish_policy *policy, struct bytes key);
 /* Sends change as invocation_change does. With options, it sets their policy just before, and
  * removes it again if nothing was changed. */
 enum err_code publish_policy_change(struct invocation *invocation,

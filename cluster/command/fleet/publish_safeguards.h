@@ -2,8 +2,10 @@
  *
  *   - DIR looks like the parent of the intended folder. A subfolder goes, and either no file of DIR
  *     stays, or several and most of its subfolders go.
- *   - It adds files that git ignores.
- *   - It writes a file that all users can reach and read in the cluster, but not in the source.
+ *   - It adds files that git ignores, or about which git fails to answer.
+ *   - All users could reach and read a file in the cluster, but not in the source, and no --chmod
+ *     covers it. Unchanged files count too, so that a preview shows what the next commit will meet.
+ *   - A --chmod without a pattern would open something private.
  *
  *     publish_safeguards_examine;  a dry run prints the differences;  publish_safeguards_print
  */
@@ -12,23 +14,23 @@
 
 #include "cluster/command/fleet/publish_plan.h"
 
-/* Fill in the first two fields, and zero the others. */
+/* Fill in the first field, and zero the others. */
 struct publish_safeguards {
-    bool deletes_folders;       /* --delete-folders */
-    struct exclusions admitted; /* --ignored */
+    bool deletes_folders; /* --delete-folders */
 
     /* private */
     const struct publish_plan *plan;
     struct buf refusals; /* lines of text */
-    bool *ignored;       /* for each entry of the source */
+    bool *ignored;       /* for each entry of the source; also if git has failed for it */
     bool has_warned;
 };
 
 /* Returns true if plan may be applied. A second call replaces the result, and plan is borrowed
- * until then. Warns once if git cannot tell which files it ignores. */
+ * until then. Warns once if git is missing. */
 bool publish_safeguards_examine(struct publish_safeguards *self, const struct publish_plan *plan);
 /* Returns true if a dry run must not print the content of a change of the plan, because many people
- * can read a log: not all users can read it in the cluster or in the source, or git ignores it. */
+ * can read a log: not all users can read it in the cluster or in the source, or git ignores it. In
+ * the source of a file whose mode is stated, it is enough that the group can. */
 bool publish_safeguards_is_secret(const struct publish_safeguards *self,
                                   const struct history_difference *change);
 /* Prints every reason for the refusal, with its remedy, on standard error. */

@@ -103,17 +103,30 @@ static enum err_code check_no_loop(const struct source_tree *tree, size_t index,
     return ERR_OK;
 }
 
+/* Returns code, unless git has yet to tell whether the entry at index is skipped. */
+static enum err_code defer(struct source_tree *tree, size_t index, enum err_code code,
+                           const struct err *err)
+{
+    if (!code || !tree->skips_ignored)
+        return code;
+    struct err *problem = ARENA_NEW(&tree->arena, struct err);
+    *problem = *err;
+    tree->entries[index].problem = problem;
+    return ERR_OK;
+}
+
 /* Adds path, which is name in the open folder. The kernel then looks up only that name. */
 static enum err_code add_entry(struct source_tree *tree, const char *path, size_t parent,
                                int folder_fd, const char *name, struct err *err)
 {
     if (path[0] && exclusions_match_path(tree->exclusions, path, false))
         return ERR_OK;
-    struct stat status;
+    struct stat status = {0};
+    enum err_code code = ERR_OK;
     if (get_status(tree, folder_fd, name, &status) != 0)
-        return no_status(tree, path, err);
-    if (!is_publishable(status.st_mode))
-        return unpublishable(tree, path, err);
+        code = no_status(tree, path, err);
+    else if (!is_publishable(status.st_mode))
+        code = unpublishable(tree, path, err);
     if (path[0] && S_ISDIR(status.st_mode) && exclusions_match_path(tree->exclusions, path, true))
         return ERR_OK;
     if (tree->count == tree->capacity) {
@@ -124,9 +137,10 @@ static enum err_code add_entry(struct source_tree *tree, const char *path, size_
         .path = (const char *)arena_copy(&tree->arena, bytes_of(path, strlen(path) + 1)).data,
         .status = status,
         .parent = parent};
-    tree->file_count += !S_ISDIR(status.st_mode);
-    bool may_loop = tree->follows_links && S_ISDIR(status.st_mode);
-    return may_loop ? check_no_loop(tree, tree->count - 1, err) : ERR_OK;
+    /* The tree of source_tree_verify has no folders above its entries, and is not open. */
+    if (tree->follows_links && tree->is_open && S_ISDIR(status.st_mode))
+        code = check_no_loop(tree, tree->count - 1, err);
+    return defer(tree, tree->count - 1, code, err);
 }
 
 static int by_path(const void *left, const void *right)
@@ -135,18 +149,25 @@ static int by_path(const void *left, const void *right)
                   ((const struct source_entry *)right)->path);
 }
 
-static const struct source_entry *find(const struct source_tree *tree, const char *path)
+static const struct source_entry *find(const struct source_entry *entries, size_t count,
+                                       struct bytes path)
 {
-    return bsearch(&(struct source_entry){.path = path}, tree->entries, tree->count,
-                   sizeof *tree->entries, by_path);
+    char *text = bytes_to_text(path);
+    const struct source_entry *found =
+        bsearch(&(struct source_entry){.path = text}, entries, count, sizeof *entries, by_path);
+    free(text);
+    return found;
 }
 
 const struct source_entry *source_tree_find(const struct source_tree *tree, struct bytes path)
 {
-    char *text = bytes_to_text(path);
-    const struct source_entry *found = find(tree, text);
-    free(text);
-    return found;
+    return find(tree->entries, tree->count, path);
+}
+
+const struct source_entry *source_tree_find_skipped(const struct source_tree *tree,
+                                                    struct bytes path)
+{
+    return find(tree->entries + tree->count, tree->skipped_count, path);
 }
 
 /* Adds what folder contains, with this index as the parent, except what known has, if not NULL. */
@@ -170,7 +191,7 @@ static enum err_code add_children(struct source_tree *tree, const char *folder, 
             continue;
         path.size = folder_size;
         buf_append(&path, bytes_of(child->d_name, strlen(child->d_name) + 1));
-        if (!known || !find(known, (const char *)path.data))
+        if (!known || !source_tree_find(known, bytes_of(path.data, path.size - 1)))
             code = add_entry(tree, (const char *)path.data, index, dirfd(directory), child->d_name,
                              err);
     }
@@ -181,26 +202,18 @@ static enum err_code add_children(struct source_tree *tree, const char *folder, 
     return code;
 }
 
-bool source_tree_is_closed(const struct source_tree *tree, const struct source_entry *file)
+bool source_tree_is_closed(const struct source_tree *tree, const struct source_entry *file,
+                           mode_t readers)
 {
-    bool is_closed = !(file->status.st_mode & S_IROTH);
-    for (size_t i = file->parent; i && !is_closed; i = tree->entries[i].parent)
-        is_closed = !(tree->entries[i].status.st_mode & S_IXOTH);
-    return is_closed;
+    readers &= file->status.st_mode;
+    for (size_t i = file->parent; i && readers; i = tree->entries[i].parent)
+        readers &= tree->entries[i].status.st_mode << 2; /* from x to r */
+    return !readers;
 }
 
-/* The root may be older than its files, as the workspace of a pipeline is. But a single closed file
- * in an open root is no sign of a umask. */
-bool source_tree_is_closed_by_umask(const struct source_tree *tree)
+bool source_tree_may_read(const struct source_tree *tree, const struct source_entry *entry)
 {
-    size_t closed = 0;
-    for (size_t i = 0; i < tree->count; i++) {
-        mode_t mode = tree->entries[i].status.st_mode;
-        if (i && !S_ISLNK(mode) && (mode & S_IROTH))
-            return false;
-        closed += !(mode & S_IROTH);
-    }
-    return closed > 1;
+    return S_ISLNK(entry->status.st_mode) || faccessat(tree->root_fd, entry->path, R_OK, 0) == 0;
 }
 
 /* Returns the path of the folder that contains path. */
@@ -210,19 +223,76 @@ static struct bytes folder_of(struct bytes path)
     return bytes_of(path.data, slash ? (size_t)(slash - path.data) : 0);
 }
 
-static void sort_entries(struct source_tree *tree)
+static void link_entries(struct source_tree *tree)
 {
     const struct source_entry *parent = tree->entries;
-    qsort(tree->entries, tree->count, sizeof *tree->entries, by_path);
-    for (size_t i = 1; i < tree->count; i++) {
-        struct bytes folder = folder_of(bytes_of_text(tree->entries[i].path));
+    tree->file_count = 0;
+    for (size_t i = 0; i < tree->count; i++) {
+        struct source_entry *entry = &tree->entries[i];
+        struct bytes folder = folder_of(bytes_of_text(entry->path));
         if (!bytes_equal(folder, bytes_of_text(parent->path)))
             parent = source_tree_find(tree, folder);
-        CHECK(parent && parent < &tree->entries[i]);
-        tree->entries[i].parent = (size_t)(parent - tree->entries);
-        tree->entries[tree->entries[i].parent].has_children = true;
+        CHECK(parent && parent <= entry);
+        entry->parent = (size_t)(parent - tree->entries);
+        tree->entries[entry->parent].has_children = true;
+        entry->has_children = false;
+        tree->file_count += !S_ISDIR(entry->status.st_mode);
     }
 }
+
+/* ---- what git ignores ---- */
+
+enum err_code source_tree_find_ignored(const struct source_tree *tree, struct git_path *paths,
+                                       size_t count, struct err *err)
+{
+    if (!tree->skips_ignored || !git_ignored_find(tree->root, tree->admitted, paths, count, err))
+        return ERR_OK;
+    struct err cause = *err;
+    return err_set(err, ERR_IO,
+                   "--exclude-ignored cannot tell what git ignores: %s; correct that (for another "
+                   "account's checkout, with git's setting safe.directory), or use --exclude",
+                   cause.text);
+}
+
+/* Returns an element for each entry, which the caller frees. Those before first are not judged. */
+static struct git_path *judge_entries(const struct source_tree *tree, size_t first,
+                                      enum err_code *ret_code, struct err *err)
+{
+    struct git_path *paths = mem_xzalloc((tree->count + 1) * sizeof *paths);
+    for (size_t i = first; i < tree->count; i++)
+        paths[i] = (struct git_path){.path = tree->entries[i].path,
+                                     .is_directory = S_ISDIR(tree->entries[i].status.st_mode)};
+    *ret_code = source_tree_find_ignored(tree, paths + first, tree->count - first, err);
+    return paths;
+}
+
+/* Moves the ignored entries behind the others. Ignored folders have been scanned too, because they
+ * stay for the sake of an admitted file. */
+static enum err_code skip_ignored(struct source_tree *tree, struct err *err)
+{
+    enum err_code code;
+    struct git_path *paths = judge_entries(tree, 1, &code, err);
+    struct source_entry *entries = mem_xalloc(tree->capacity * sizeof *entries);
+    for (size_t i = tree->count; i-- > 0;) {
+        paths[tree->entries[i].parent].is_ignored &= paths[i].is_ignored;
+        tree->skipped_count += paths[i].is_ignored;
+    }
+    struct source_entry *kept = entries, *skipped = entries + tree->count - tree->skipped_count;
+    for (size_t i = 0; i < tree->count; i++) {
+        const struct source_entry *entry = &tree->entries[i];
+        *(paths[i].is_ignored ? skipped++ : kept++) = *entry;
+        if (!code && !paths[i].is_ignored && entry->problem)
+            code = (*err = *entry->problem).code;
+    }
+    free(paths);
+    free(tree->entries);
+    tree->entries = entries;
+    tree->count -= tree->skipped_count;
+    link_entries(tree);
+    return code;
+}
+
+/* ---- the whole tree ---- */
 
 static enum err_code scan(struct source_tree *tree, struct err *err)
 {
@@ -232,12 +302,20 @@ static enum err_code scan(struct source_tree *tree, struct err *err)
                                            : add_entry(tree, "", 0, tree->root_fd, ".", err);
     tree->is_open = tree->root_fd >= 0;
     free(root);
+    /* A copy of a checkout can have the ignored files, but git would ignore none of them. */
+    if (!code && tree->skips_ignored && !git_ignored_is_in_checkout(tree->root))
+        return err_set(err, ERR_INVALID,
+                       "\"%s\" is not in a git checkout; instead of --exclude-ignored, use "
+                       "--exclude PATTERN",
+                       tree->root);
     for (size_t i = 0; i < tree->count && !code; i++)
-        if (S_ISDIR(tree->entries[i].status.st_mode))
-            code = add_children(tree, tree->entries[i].path, i, NULL, err);
-    if (!code)
-        sort_entries(tree);
-    return code;
+        if (S_ISDIR(tree->entries[i].status.st_mode) && !tree->entries[i].problem)
+            code = defer(tree, i, add_children(tree, tree->entries[i].path, i, NULL, err), err);
+    if (code)
+        return code;
+    qsort(tree->entries, tree->count, sizeof *tree->entries, by_path);
+    link_entries(tree);
+    return tree->skips_ignored ? skip_ignored(tree, err) : ERR_OK;
 }
 
 /* A second write within one step of the clock would leave the change time as it is. */
@@ -290,8 +368,11 @@ static bool is_as_scanned(const struct source_tree *tree, const struct source_en
 
 enum err_code source_tree_verify(const struct source_tree *tree, struct err *err)
 {
-    struct source_tree added = {
-        .root = tree->root, .exclusions = tree->exclusions, .follows_links = tree->follows_links};
+    struct source_tree added = {.root = tree->root,
+                                .exclusions = tree->exclusions,
+                                .admitted = tree->admitted,
+                                .skips_ignored = tree->skips_ignored,
+                                .follows_links = tree->follows_links};
     enum err_code code = has_same_root(tree) ? ERR_OK : has_changed(tree, "", err);
     for (size_t i = 0; !code && i < tree->count; i++) {
         const struct source_entry *entry = &tree->entries[i];
@@ -299,9 +380,12 @@ enum err_code source_tree_verify(const struct source_tree *tree, struct err *err
             code = has_changed(tree, entry->path, err);
         else if (S_ISDIR(entry->status.st_mode))
             code = add_children(&added, entry->path, 0, tree, err);
-        if (added.count)
-            code = has_changed(tree, added.entries[0].path, err);
     }
+    struct git_path *paths = code ? NULL : judge_entries(&added, 0, &code, err);
+    for (size_t i = 0; !code && i < added.count; i++)
+        if (!paths[i].is_ignored)
+            code = has_changed(tree, paths[i].path, err);
+    free(paths);
     source_tree_release(&added);
     return code;
 }

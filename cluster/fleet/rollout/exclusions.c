@@ -66,6 +66,18 @@ bool exclusions_match_path(const struct exclusions *exclusions, const char *path
     return false;
 }
 
+bool exclusions_cover_path(const struct exclusions *exclusions, const char *path, bool is_directory)
+{
+    char *text = bytes_to_text(bytes_of_text(path)), *slash;
+    bool matches = text[0] && exclusions_match_path(exclusions, text, is_directory);
+    while (!matches && (slash = strrchr(text, '/'))) {
+        *slash = '\0';
+        matches = exclusions_match_path(exclusions, text, true);
+    }
+    free(text);
+    return matches;
+}
+
 void exclusions_top_path(const struct exclusions_top *top, struct buf *ret)
 {
     struct history_scope root = history_scope_of_directory(top->prefix);
@@ -92,12 +104,8 @@ bool exclusions_match(const struct exclusions *exclusions, const struct exclusio
                       const struct history_difference *found)
 {
     struct buf space = {0};
-    char *text = bytes_to_text(exclusions_path_of_key(top, found->key, &space)), *slash;
-    bool matches = text[0] && exclusions_match_path(exclusions, text, found->is_directory);
-    while (!matches && (slash = strrchr(text, '/'))) {
-        *slash = '\0';
-        matches = exclusions_match_path(exclusions, text, true);
-    }
+    char *text = bytes_to_text(exclusions_path_of_key(top, found->key, &space));
+    bool matches = exclusions_cover_path(exclusions, text, found->is_directory);
     free(text);
     buf_release(&space);
     return matches;

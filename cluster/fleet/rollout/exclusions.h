@@ -18,6 +18,9 @@ struct exclusions {
 /* Returns true if a pattern matches the relative path itself. */
 bool exclusions_match_path(const struct exclusions *exclusions, const char *path,
                            bool is_directory);
+/* Returns true if a pattern matches the relative path, or a folder above it. */
+bool exclusions_cover_path(const struct exclusions *exclusions, const char *path,
+                           bool is_directory);
 
 /* The folder of the cluster at the top of the tree. */
 struct exclusions_top {
