@@ -234,6 +234,7 @@ SHORT_TESTS = \
 	tests/script/client-owner \
 	tests/script/completion \
 	tests/script/completion-shells \
+	tests/script/conf-file \
 	tests/script/config \
 	tests/script/audit \
 	tests/script/credentials \

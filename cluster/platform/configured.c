@@ -106,6 +106,9 @@ static char *find_value(const char *text, const char *key)
             text += strcspn(text, "\n");
             continue;
         }
+        /* The units accept "export"; see contrib/debian/copy-conf. */
+        if (begins_with(text, "export ") || begins_with(text, "export\t"))
+            text += strlen("export") + strspn(text + strlen("export"), " \t");
         bool is_key = begins_with(text, key) && strcspn(text, "= \t") == strlen(key);
         text = equals + 1;
         char *value = take_unquoted(&text, "\n");

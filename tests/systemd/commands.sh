@@ -16,6 +16,21 @@ must concordfs wal dump
 must concordfs conflicts
 must systemctl start concordfs@one
 
+say "export is accepted, and a line that systemd would drop fails the unit once"
+must systemctl stop concordfs@one
+printf '%s\n' 'set -a' 'export OPTIONS=--listen-metrics 127.0.0.1:2381' | write /etc/concordfs/one.conf
+must systemctl start concordfs@one
+until_true "the exported option" inside curl -fs 127.0.0.1:2381/metrics
+for line in '--name b' 'OPTIONS+=--name b' PATH=redis/ 'OPTIONS="--name" "b"' $'A=caf\351'; do
+    printf '%s\n' "$line" | write /etc/concordfs/wrong.conf
+    inside systemctl start concordfs@wrong
+    until_true "the unit fails with $line" has_property concordfs@wrong SubState failed
+    is "its data" "$(inside ls -A $members/wrong)" ""
+    must systemctl reset-failed concordfs@wrong
+done
+until_true "the reason" journal_has concordfs@wrong err 'line 1 of "/etc/concordfs/wrong.conf" sets PATH'
+must rm -r /etc/concordfs/wrong.conf $members/wrong
+
 say "several members are an error"
 : | write /etc/concordfs/two.conf
 must systemctl start concordfs@two

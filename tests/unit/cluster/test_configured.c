@@ -60,6 +60,7 @@ static void conf_files_have_the_syntax_of_systemd(void **state)
         "MOUNTPOINT=/cfg\nDIRECTORY=/m n",
         "\xef\xbb\xbfMOUNTPOINT=/m n\r\nOPTIONS=--name a\r\n",
         "  MOUNTPOINT = /m n  \n",
+        "export\t MOUNTPOINT=/m n\nexport MOUNTPOINT\nexportMOUNTPOINT=/a\nexport\n",
         "MOUNTPOINT=\"/m n\"\n",
         "MOUNTPOINT='/m n'\n",
         "MOUNTPOINT=/m\\ \\\r\nn\r\n",
