@@ -75,6 +75,10 @@ install-data-local:
 uninstall-local:
 	$(srcdir)/contrib/install-guides --remove '$(DESTDIR)$(docdir)'
 
+# The scripts that the guides call. contrib/debian/stage copies the same folder.
+dist_bin_SCRIPTS = contrib/scripts/concordfs-copy-snapshot contrib/scripts/concordfs-reload-nginx \
+	contrib/scripts/concordfs-restic-snapshot contrib/scripts/concordfs-rsync-snapshot
+
 completiondir = $(datarootdir)/bash-completion/completions
 dist_completion_DATA = contrib/completion/concordfs
 zshcompletiondir = $(datarootdir)/zsh/site-functions

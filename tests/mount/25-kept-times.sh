@@ -58,23 +58,23 @@ for revisions in 2 1; do
 done
 
 say "the recipe for a backup with cp"
-sed -n '\,^# /usr/local/bin/copy-snapshot,,/^mv /p' "$SRCDIR/contrib/doc/backup.md" >"$work/copy-snapshot"
+copy_snapshot=$SRCDIR/contrib/scripts/concordfs-copy-snapshot
 count=21
 [ -z "${FULL-}" ] || count=21000
 mkdir "$work/backups" "$work/third" "$(at a)/many"
 seq $((count / 3)) | split -l 1 -a 3 - "$work/third/"
 for part in 1 2 3; do ends 0 "$program" publish "$work/third" "$(at a)/many/$part"; done
 head -c 100000 /dev/zero >"$(at a)/large"
-ends 1 sh -c 'ulimit -c 0; ulimit -f 8; sh "$@" || exit 1' - "$work/copy-snapshot" "$(at c)" "$work/backups"
+ends 1 sh -c 'ulimit -c 0; ulimit -f 8; sh "$@" || exit 1' - "$copy_snapshot" "$(at c)" "$work/backups"
 is "an interrupted copy" "$(find "$work/backups" -mindepth 1 -maxdepth 1 | sed 's/.*\.//')" part
 rm -r "$work"/backups/*.part
 for offset in +1d -1d; do
     [ $offset = +1d ] || restart_with_clock $offset
     kill -STOP "$(pid_of c)" # so it lags
     echo "$offset" >"$(at a)/latest"
-    sh "$work/copy-snapshot" "$(at b)" "$work/backups" &
+    sh "$copy_snapshot" "$(at b)" "$work/backups" &
     first=$!
-    faketime -f $offset sh "$work/copy-snapshot" "$(at c)" "$work/backups" &
+    faketime -f $offset sh "$copy_snapshot" "$(at c)" "$work/backups" &
     kill -CONT "$(pid_of c)"
     for copier in $first $!; do ends 0 wait "$copier"; done
     is "two copies at once" "$(cat "$work"/backups/*-??????/latest | xargs)" "$offset $offset"

@@ -360,6 +360,9 @@ def matched_names() -> Iterator[str]:
         for path in SRCDIR.glob(files):
             yield from (form.format(*match.groups()) for match in re.finditer(pattern, code(path)))
     yield from (f"unit {path.name}" for path in SRCDIR.glob("contrib/debian/*@.*"))
+    for path in SRCDIR.glob("contrib/scripts/concordfs-*"):
+        yield f"script {path.name}"
+        yield from (f"flag {path.name} {flag}" for flag in re.findall(r"^ +(--[\w-]+)\) ", path.read_text(), re.MULTILINE))
 
 
 def main() -> None:

@@ -48,7 +48,9 @@ from_page() {
 }
 
 try_program() {
+    local script
     inside /root/tests/release/three-uses "$1" || wrong "the three uses"
+    for script in "$SRCDIR"/contrib/scripts/*; do ends 0 inside "${1%/*}/${script##*/}" --help; done
     ends 0 inside mkdir -p /mnt/cfg
     ends 0 inside mount -t concordfs -o data=/var/lib/concordfs concordfs:/ /mnt/cfg
     ends 0 inside sh -c 'echo 8080 >/mnt/cfg/port'

@@ -97,6 +97,7 @@ make_hosts() {
     need_network
     # A copy, because the build folder may be below /mnt or /var/lib.
     install -D "$program" "$work/bin/concordfs"
+    install -t "$work/bin" "$SRCDIR"/contrib/scripts/*
     cat >"$work/bin/ssh" <<END
 #!/bin/bash
 export HOME="$work/hosts/\$1/home" PATH="$work/bin:\$PATH"

@@ -36,6 +36,4 @@ configure_nginx() {
     disable=$(sed -n 's/^a\$ for .* do ssh $host \(.*sites-enabled.*\); done$/\1/p' "$SRCDIR/contrib/doc/distribute.md")
     chroot "$root" sh -c "${disable:-false}" || wrong "the guide does not disable the default site"
     copy_from_guide /etc/concordfs/nginx.conf
-    copy_from_guide /usr/local/bin/reload-nginx
-    chmod +x "$root/usr/local/bin/reload-nginx"
 }
