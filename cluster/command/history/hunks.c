@@ -101,7 +101,7 @@ static enum err_code run_diff(char **argv, posix_spawn_file_actions_t *actions, 
 
 static enum err_code append_hunks(int before_fd, int after_fd, struct buf *ret, struct err *err)
 {
-    char program[] = "diff", options[] = "-au", before[FD_NAME_SIZE], after[FD_NAME_SIZE];
+    char program[] = "diff", options[] = "-u", before[FD_NAME_SIZE], after[FD_NAME_SIZE];
     posix_spawn_file_actions_t actions;
     struct buf output = {0};
     name_of_fd(before_fd, before);
@@ -173,7 +173,7 @@ static void split_output(struct bytes output, struct text_pair *const *pairs, si
 /* fds has the old and the new text of each pair. Returns the output in arena; empty: it failed. */
 static struct bytes compare_all(int folder, const int *fds, size_t count, struct arena *arena)
 {
-    static const char *const fixed[] = {"diff", "-au", "--label=", "--label=\n", "--from-file"};
+    static const char *const fixed[] = {"diff", "-u", "--label=", "--label=\n", "--from-file"};
     char *argv[ARRAY_COUNT(fixed) + HUNKS_PAIRS_MAX + 2] = {0}, **word = argv;
     char names[HUNKS_PAIRS_MAX + 1][FD_NAME_SIZE];
     posix_spawn_file_actions_t actions;

@@ -15,8 +15,8 @@ struct text_pair {
 
 /* Returns true if content is not a text, and so gets no diff. */
 bool hunks_is_binary(struct bytes content);
-/* Appends the hunks, without the two lines of names; nothing if the texts are equal. Fails with IO
- * if diff cannot be run. */
+/* Appends the hunks, without the two lines of names; nothing if the texts are equal. Neither may be
+ * binary. Fails with IO if diff cannot be run. */
 enum err_code hunks_append(struct bytes before, struct bytes after, struct buf *ret,
                            struct err *err) MUST_USE;
 /* Sets the hunks of pairs of different texts with one process. They live in arena. If that fails,
