@@ -39,7 +39,7 @@ struct undo {
     /* The command is larger than the entry that the log of one file shows for the wanted
      * revision. */
     bool is_larger;
-    bool is_cut; /* its first revisions may be compacted, and are then not undone */
+    bool is_cut; /* its first revisions are compacted, and are not undone */
 
     struct change_list changes;   /* from the current state to the one after the undo */
     struct change_list obstacles; /* each has difference.obstacle */
