@@ -462,6 +462,14 @@ bool kv_is_serializable(const struct kv_request *request)
     }
 }
 
+size_t kv_key_depth(struct bytes key)
+{
+    size_t depth = 1;
+    for (size_t i = 0; i < key.size; i++)
+        depth += key.data[i] == '/';
+    return depth;
+}
+
 struct kv_lookup kv_lookup_of(struct bytes key)
 {
     const uint8_t *slash = key.size ? memrchr(key.data, '/', key.size) : NULL;

@@ -56,7 +56,7 @@ static void make_again(struct fs_op *op, enum err_code code)
         return;
     }
     /* The key each time: another host may have renamed the folder since the last one. */
-    if (!op_name_key(op, &make->key) || !permits_key(op, make->key) || !permits_names(op, op->node, NULL))
+    if (!op_made_name_key(op, &make->key) || !permits_key(op, make->key) || !permits_names(op, op->node, NULL))
         return;
     tree_new_meta(op, op->node, make->type, make->mode, &make->meta);
     make->meta.rdev = make->rdev;

@@ -64,18 +64,10 @@ struct bytes name_joined(struct arena *arena, struct bytes directory, struct byt
     return bytes_of(data, directory.size + name.size);
 }
 
-size_t name_depth(struct bytes key)
-{
-    size_t depth = 1;
-    for (size_t i = 0; i < key.size; i++)
-        depth += key.data[i] == '/';
-    return depth;
-}
-
 bool names_covers(struct bytes key)
 {
     /* A key with fewer bytes than that has no more components. */
-    bool fits = key.size < NAME_DEPTH_MAX || name_depth(key) <= NAME_DEPTH_MAX;
+    bool fits = key.size < NAME_DEPTH_MAX || kv_key_depth(key) <= NAME_DEPTH_MAX;
     return fits && !system_is_inside(key);
 }
 

@@ -63,7 +63,5 @@ bool name_is_top(const struct kv_lookup *lookup);
 bool name_is_proper(struct bytes directory, struct bytes name);
 /* left, then right: the key of a name in its directory. */
 struct bytes name_joined(struct arena *arena, struct bytes directory, struct bytes name);
-/* How many components a key has: one more than it has '/'. */
-size_t name_depth(struct bytes key);
 
 #endif

@@ -267,14 +267,23 @@ static enum err_code check_limits(struct txn *txn, const struct side *from, cons
     return ERR_OK;
 }
 
-static enum err_code check_key_sizes(const struct side *side, struct bytes to, struct err *err)
+/* A key that is too deep already, as a client may put it, can still move up or sideways. */
+static enum err_code check_new_keys(const struct txn *txn, const struct side *side, struct bytes to,
+                                    struct err *err)
 {
     const struct thing *lists[] = {side->keys, side->metas, side->directories};
-    for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
-        for (const struct thing *thing = lists[i]; thing; thing = thing->next)
+    size_t old_depth = kv_key_depth(side->base), new_depth = kv_key_depth(to);
+    bool limits_depth = new_depth > old_depth && txn->store->level >= LEVEL_DEPTHS;
+    for (size_t i = 0; i < ARRAY_COUNT(lists); i++) {
+        for (const struct thing *thing = lists[i]; thing; thing = thing->next) {
             if (thing->key.size - side->base.size + to.size > KEY_SIZE_MAX)
                 return err_set(err, ERR_TOO_BIG, "a key would be longer than %d bytes",
                                KEY_SIZE_MAX);
+            if (limits_depth && kv_key_depth(thing->key) - old_depth + new_depth > NAME_DEPTH_MAX)
+                return err_set(err, ERR_TOO_BIG, "a key would have more than %d slashes",
+                               NAME_DEPTH_MAX - 1);
+        }
+    }
     return ERR_OK;
 }
 
@@ -326,9 +335,9 @@ enum err_code rename_validate(struct txn *txn, const struct kv_rename *rename, u
     if (!code)
         code = check_limits(txn, &from, rename->exchange ? &to : &(struct side){.count = 0}, err);
     if (!code)
-        code = check_key_sizes(&from, rename->to, err);
+        code = check_new_keys(txn, &from, rename->to, err);
     if (!code && rename->exchange)
-        code = check_key_sizes(&to, rename->from, err);
+        code = check_new_keys(txn, &to, rename->from, err);
     if (!code)
         *ret_bytes = cost(&from, rename->to) + cost(&to, rename->from);
     return code;

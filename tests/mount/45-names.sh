@@ -67,4 +67,22 @@ silent "removal of emptied parts" rmdir "$mnt/keys/$part/$part" "$mnt/keys/$part
 [ ! -e "$mnt/keys/$part" ] || wrong "a removed part is still there"
 silent "removal of escaped names" rm -r "$mnt/keys"
 is "what is left" "$(concordfs get --prefix /keys --keys-only)" ""
+
+say "the greatest depth"
+deep=$mnt/$(printf 'e/%.0s' $(seq 254))
+mkdir -p "${deep}last" "$mnt/tree/inner"
+echo kept | tee "${deep}file" >"$mnt/tree/inner/file"
+too_long() { fails_with "name too long" "$@"; }
+too_long mkdir "${deep}last/new"
+too_long touch "${deep}last/new"
+too_long dd if=/dev/null of="${deep}last/new" conv=excl
+too_long mkfifo "${deep}last/new"
+too_long ln -s target "${deep}last/new"
+too_long ln "${deep}file" "${deep}last/new"
+too_long mv "${deep}file" "${deep}last/new"
+too_long mv "$mnt/tree" "${deep%e/}"
+silent "a move that just fits" mv "$mnt/tree" "${deep%e/e/}"
+is "the deepest files" "$(cat "${deep}file" "${deep%e/e/}tree/inner/file" | xargs)" "kept kept"
+silent "their removal" rm -r "$mnt/e"
+is "what is left of them" "$(concordfs get --prefix /e/ --keys-only)" ""
 finish

@@ -375,6 +375,27 @@ static void equal_on_every_member(void **state)
     assert_int_equal(hashes[0], hashes[1]);
 }
 
+static void nothing_moves_down_beyond_the_greatest_depth(void **state)
+{
+    struct tree *tree = tree_new_at(LEVEL_DEPTHS - 1);
+    char key[2 * NAME_DEPTH_MAX];
+    int64_t moved = 0;
+    (void)state;
+    for (size_t i = 0; i < NAME_DEPTH_MAX - 1; i++)
+        memcpy(key + 2 * i, "/a", sizeof "/a");
+    tree_put(tree, key, "as deep as a name can be");
+    tree_put(tree, "/x/y/z", "shallow");
+    assert_ok(tree_rename(tree, RENAME("/a", "/b/c"), &moved)); /* as old logs are replayed */
+    tree_set_level(tree, LEVEL_DEPTHS);
+    assert_err(tree_rename(tree, RENAME("/b", "/d/e"), &moved), TOO_BIG);
+    assert_ok(tree_rename(tree, RENAME("/b", "/d"), &moved));
+    assert_ok(tree_rename(tree, RENAME("/d/c", "/a"), &moved));
+    assert_err(tree_rename(tree, RENAME("/a", "/b/c"), &moved), TOO_BIG);
+    assert_err(tree_rename(tree, RENAME("/x/y", "/a", .exchange = true), &moved), TOO_BIG);
+    assert_string_equal(tree_value(tree, key), "as deep as a name can be");
+    tree_free(tree);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -389,6 +410,7 @@ int main(void)
         cmocka_unit_test(own_value_leaves_its_directory),
         cmocka_unit_test(exchange),
         cmocka_unit_test(limits),
+        cmocka_unit_test(nothing_moves_down_beyond_the_greatest_depth),
         cmocka_unit_test(large_values_are_referred_to),
         cmocka_unit_test(with_other_operations),
         cmocka_unit_test(equal_on_every_member),
