@@ -67,6 +67,9 @@ enum err_code guard_check_read(const struct api *api, struct kv_request *request
  * disabled. */
 uint64_t guard_revision(const struct api *api);
 
+/* Returns true if only trusted clients are admitted at present. */
+bool guard_is_closed(const struct api *api);
+
 /* Ends the call with a refusal. */
 void guard_refuse(struct rpc_call *call, enum auth_refusal refusal);
 

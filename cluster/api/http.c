@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/api/guard.h"
 #include "cluster/api/reply.h"
 #include "proto/base/mem.h"
 #include "proto/quota_room.h"
@@ -85,9 +86,10 @@ static const struct check {
     {"non_learner", is_voter, "not supported for learner", false, NULL},
 };
 
-/* Runs the check of that name, or all if it is empty. Returns the HTTP status. */
+/* Runs the check of that name, or all if it is empty. Returns the HTTP status. is_closed: the port
+ * of the request admits no client. */
 static int checks_answer(struct api *api, struct bytes name, struct bytes query, bool of_life,
-                         struct http_response *ret)
+                         bool is_closed, struct http_response *ret)
 {
     struct kv_status status;
     bool is_found = name.size == 0;
@@ -113,6 +115,10 @@ static int checks_answer(struct api *api, struct bytes name, struct bytes query,
     }
     if (!of_life && !has_started(&status)) {
         buf_append_format(&ret->body, "[-]starting: %s\n", status.notices[KV_NOTICE_STARTING]);
+        has_passed = false;
+    }
+    if (is_closed && !name.size) {
+        buf_append(&ret->body, BYTES_LITERAL("[-]closed: " AUTH_CLOSED_TEXT "\n"));
         has_passed = false;
     }
     if (has_passed && !query_has(query, "verbose", NULL))
@@ -160,7 +166,8 @@ static bool path_take(struct bytes *path, const char *root)
 }
 
 /* Returns the status; 404: there is nothing at that path. */
-static int answer(struct api *api, const struct rpc_http *request, struct http_response *ret)
+static int answer(struct api *api, const struct rpc_http *request, bool is_closed,
+                  struct http_response *ret)
 {
     struct bytes path = request->path;
     ret->type = "application/json";
@@ -179,9 +186,9 @@ static int answer(struct api *api, const struct rpc_http *request, struct http_r
     }
     ret->type = TEXT;
     if (path_take(&path, "/livez"))
-        return checks_answer(api, path, request->query, true, ret);
+        return checks_answer(api, path, request->query, true, false, ret);
     if (path_take(&path, "/readyz"))
-        return checks_answer(api, path, request->query, false, ret);
+        return checks_answer(api, path, request->query, false, is_closed, ret);
     return 404;
 }
 
@@ -235,15 +242,16 @@ static void respond_after_read(struct api *api, struct rpc *rpc, uint64_t token,
     kv_submit(api->kv, &probe->read);
 }
 
-void api_http(void *context, struct rpc *rpc, uint64_t token, const struct rpc_http *request)
+static void respond(struct api *api, struct rpc *rpc, uint64_t token,
+                    const struct rpc_http *request, bool is_closed)
 {
     struct http_response response = {0};
     int status = 405;
     if (bytes_equal(request->method, BYTES_LITERAL("GET")) ||
         bytes_equal(request->method, BYTES_LITERAL("HEAD")))
-        status = answer(context, request, &response);
+        status = answer(api, request, is_closed, &response);
     if (status == 200 && response.read_failure) {
-        respond_after_read(context, rpc, token, response);
+        respond_after_read(api, rpc, token, response);
         return;
     }
     if (status == 404 || status == 405) {
@@ -253,4 +261,15 @@ void api_http(void *context, struct rpc *rpc, uint64_t token, const struct rpc_h
     }
     rpc_http_answer(rpc, token, status, response.type, buf_bytes(&response.body));
     buf_release(&response.body);
+}
+
+void api_http(void *context, struct rpc *rpc, uint64_t token, const struct rpc_http *request)
+{
+    respond(context, rpc, token, request, false);
+}
+
+void api_http_of_clients(struct api *api, struct rpc *rpc, uint64_t token,
+                         const struct rpc_http *request)
+{
+    respond(api, rpc, token, request, !request->is_local && guard_is_closed(api));
 }

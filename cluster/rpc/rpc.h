@@ -92,6 +92,7 @@ struct rpc_http {
     struct bytes path, query; /* path is percent-decoded; query is not, and lacks the '?' */
     struct bytes body;        /* after rpc_http_keep, valid until the response ends */
     struct bytes headers;     /* headers.h */
+    bool is_local;            /* it came through the local socket */
 };
 
 /* Bytes of gRPC messages, without their framing. */

@@ -36,7 +36,8 @@ void rpc_http_dispatch(struct rpc_call *call)
     struct rpc_http request = {.method = call->is_post ? BYTES_LITERAL("POST") : method,
                                .query = bytes_skip(target, path.size + 1),
                                .body = buf_bytes(&call->body),
-                               .headers = buf_bytes(&call->headers)};
+                               .headers = buf_bytes(&call->headers),
+                               .is_local = rpc->is_local};
     request.path = bytes_of(path.data, percent_decode(path.data, path.size));
     call->is_head = bytes_equal(method, BYTES_LITERAL("HEAD"));
     rpc->host.http(rpc->host.context, rpc, (uint64_t)call->stream_id, &request);
