@@ -231,6 +231,7 @@ SHORT_TESTS = \
 	tests/portable/overrides \
 	tests/portable/writers \
 	tests/script/advice-hosts \
+	tests/script/client-ca \
 	tests/script/client-owner \
 	tests/script/completion \
 	tests/script/completion-shells \

@@ -9,6 +9,7 @@
 #include "cluster/serve/clients.h"
 #include "cluster/serve/expiry_monitor.h"
 #include "cluster/serve/loop_uv.h"
+#include "cluster/serve/private_keys.h"
 #include "cluster/serve/socket.h"
 #include "cluster/start/opening.h"
 #include "cluster/start/own_key.h"
@@ -32,6 +33,7 @@ struct member {
     struct event_alarm record_alarm; /* until it is stored */
     int64_t record_pause_ms;
     struct expiry_monitor expiry_monitor;
+    struct private_keys private_keys;
     struct arrival arrival;
     struct socket *socket;
     char *socket_path;

@@ -74,6 +74,7 @@ static void begin_stop(struct member *member)
     if (member->rollouts)
         rollouts_stop(member->rollouts);
     expiry_monitor_stop(&member->expiry_monitor);
+    private_keys_stop(&member->private_keys);
     arrival_stop(&member->arrival);
     if (member->clients)
         clients_close(member->clients, close_socket);
@@ -242,6 +243,9 @@ enum err_code member_open(struct member **ret, const struct member_options *opti
         member_free(member);
         return code;
     }
+    member->private_keys = (struct private_keys){.say = loop_say, .context = member};
+    if (member->clients)
+        private_keys_start(&member->private_keys, member->node, &member->opening.start);
     member->mount_record = mount_record_new(node_kv(member->node), options->reported_prefix);
     member->record_alarm.fire = on_record_alarm;
     event_alarm_set(member->events, &member->record_alarm, 0);

@@ -296,9 +296,6 @@ static enum err_code open_clients(struct member *member, struct err *err)
     snprintf(line, sizeof line, "listening for hosts on %s", start->listen_hosts);
     if (start->listen_hosts[0])
         loop_say(member, LOG_LEVEL_NOTICE, line);
-    if (start_client_access(start) == KV_CLIENTS_CERTIFIED &&
-        !store_hides_client_keys(node_store(member->node)))
-        loop_say(member, LOG_LEVEL_WARNING, STATUS_EXPOSED);
     return ERR_OK;
 }
 

@@ -20,7 +20,6 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
-#define SYSTEM_END ".concordfs0"        /* '/' + 1: the first key behind the system range */
 
 #define GATHER_MIN 64                   /* items gathered before they are cut: it would be too often */
 
@@ -56,7 +55,7 @@ enum err_code range_next(struct index_cursor *cursor, struct bytes range_key, st
     enum err_code code = index_cursor_next(cursor, err);
     if (code || !cursor->found || system_is_visible(range_key, index_cursor_key(cursor)))
         return code;
-    index_cursor_skip_to(cursor, system_is_inside(range_key) ? BYTES_LITERAL(KV_FLEET_END) : BYTES_LITERAL(SYSTEM_END));
+    index_cursor_skip_to(cursor, system_is_inside(range_key) ? BYTES_LITERAL(KV_FLEET_END) : BYTES_LITERAL(KV_SYSTEM_END));
     return index_cursor_next(cursor, err);
 }
 
