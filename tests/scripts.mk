@@ -232,6 +232,7 @@ SHORT_TESTS = \
 	tests/portable/writers \
 	tests/script/advice-hosts \
 	tests/script/client-ca \
+	tests/script/client-first-mount \
 	tests/script/client-owner \
 	tests/script/completion \
 	tests/script/completion-shells \

@@ -79,6 +79,8 @@ enum err_code mirror_open(struct mirror **ret, const struct mirror_options *opti
                           struct err *err) MUST_USE;
 /* Without a copy, its reads fail with NO_LEADER, and it must not be watched. */
 struct kv *mirror_kv(struct mirror *mirror);
+/* Answers a read of the kv from the copy, which must exist, at once and without a callback. */
+enum err_code mirror_read(struct mirror *mirror, struct kv_request *request) MUST_USE;
 /* Returns the time of the next turn that is due without a wake, in monotonic ns. */
 int64_t mirror_turn(struct mirror *mirror);
 /* While it is held, the copy does not change. Changes wait in the stream. */

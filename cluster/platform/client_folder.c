@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/platform/noted_mount.h"
 #include "cluster/platform/textfile.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
@@ -15,6 +16,7 @@
 
 #define NAME_SIZE_KEPT 200 /* a longer name is cut, and gets a hash */
 #define ADOPTION_FILE "adopt"
+#define NEVER_MOUNTED_FILE "never-mounted"
 #define MOUNT_HEAD "concordfs client mount\nformat 1\n"
 #define SYNC_HEAD "concordfs sync client\nformat 1\n"
 #define DIRECTORY_FIELD "\ndirectory " /* the last one, since a path can have line breaks */
@@ -243,4 +245,26 @@ bool client_folder_wants_adoption(const struct datadir *dir)
 enum err_code client_folder_end_adoption(const struct datadir *dir, struct err *err)
 {
     return textfile_remove(dir->disk, ADOPTION_FILE, err);
+}
+
+/* ---- the first mount ---- */
+
+/* Every release notes its mounts, but not durably, and not on a full disk. So a copy without our
+ * file counts as mounted too. A mounted folder lacks a copy if that is damaged. */
+bool client_folder_begin_mount(const struct datadir *dir, bool has_copy)
+{
+    struct noted_mount note;
+    if (noted_mount_read(dir->anchor->route, &note))
+        return false;
+    if (has_copy)
+        return faccessat(dir->anchor->fd, NEVER_MOUNTED_FILE, F_OK, 0) == 0;
+    /* If this fails, so does the copy. */
+    (void)!textfile_write(dir->disk, NEVER_MOUNTED_FILE, BYTES_EMPTY, &(struct err){0});
+    return true;
+}
+
+void client_folder_end_first_mount(const struct datadir *dir)
+{
+    /* If this fails, the note of the mount still counts. */
+    (void)!textfile_remove(dir->disk, NEVER_MOUNTED_FILE, &(struct err){0});
 }

@@ -5,6 +5,7 @@
  *   DATA/copy-*, reserve          the copy (mvcc/mirror/slots.h)
  *   DATA/enrolment, etcd-rollback, on-change*   the files of the feeders and of --on-change
  *   DATA/adopt          empty: "host adopt" was run while the client was stopped
+ *   DATA/never-mounted  a client mount has begun to fetch its first copy, and has not mounted it
  *
  * A folder becomes a client's only while it is empty, and datadir_open refuses it from then on.
  *
@@ -47,5 +48,11 @@ bool client_folder_is_of_sync(const char *path);
 enum err_code client_folder_request_adoption(const char *path, struct err *err) MUST_USE;
 bool client_folder_wants_adoption(const struct datadir *dir);
 enum err_code client_folder_end_adoption(const struct datadir *dir, struct err *err) MUST_USE;
+
+/* Returns true until the folder of a client mount has been mounted once. Call it before a copy is
+ * fetched, because it stores that fact for a start after a crash. */
+bool client_folder_begin_mount(const struct datadir *dir, bool has_copy);
+/* Notes that the folder has been mounted. */
+void client_folder_end_first_mount(const struct datadir *dir);
 
 #endif

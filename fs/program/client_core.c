@@ -224,6 +224,12 @@ void client_core_commit(struct client_core *self)
     remembered_store_view(&self->folder, &self->daemon, self->options);
 }
 
+void client_core_postpone(struct client_core *self)
+{
+    self->is_first = true;
+    keep_enrolment(self);
+}
+
 /* ---- the loop ---- */
 
 static int64_t turn(void *context)

@@ -7,7 +7,8 @@
  *
  * Invariants
  *   - With a copy, no failure of the source ends the daemon.
- *   - A first start that ends before client_core_commit leaves no copy, and undoes its enrolment.
+ *   - A first start that ends before client_core_commit leaves no copy, and undoes its enrolment,
+ *     unless client_core_postpone has run.
  *
  * Loop thread only.
  */
@@ -84,6 +85,9 @@ enum err_code client_core_choose_prefix(struct client_core *self, struct bytes c
                                         struct err *err) MUST_USE;
 /* Makes the enrolment and the options final, when the copy is about to be used. */
 void client_core_commit(struct client_core *self);
+/* Makes only the enrolment final, before a failure that the operator may cure by publishing. The
+ * copy is discarded at the end, so that the next start sees the newest files. */
+void client_core_postpone(struct client_core *self);
 
 void client_core_write_status(const struct client_core *self, const struct status_writer *to);
 /* Performs SOCKET_MOUNT_ADOPT. */

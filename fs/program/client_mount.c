@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "cluster/command/supervisor.h"
+#include "cluster/platform/client_folder.h"
 #include "fs/program/checker.h"
 #include "fs/program/client_core.h"
 #include "fs/program/covered.h"
@@ -15,6 +16,7 @@ struct client_mount {
     struct client_core core;
     struct host_output output;
     struct checker *checker; /* NULL: there is no gate */
+    bool is_first_mount;     /* of its data folder */
 };
 
 static struct client_mount *self_of(struct mount *mount)
@@ -92,9 +94,25 @@ static void on_hook_changed(struct mount *mount)
 
 /* ---- mounting ---- */
 
+/* Later starts do not check, because a host must come up after a reboot. */
+static enum err_code check_local_files(struct client_mount *self, struct err *err)
+{
+    if (!self->is_first_mount || self->mount.options->may_hide_files)
+        return ERR_OK;
+    enum err_code code = covered_check_published(&self->mount, self->core.host.shown, err);
+    if (code)
+        client_core_postpone(&self->core);
+    return code;
+}
+
 static void mount_copy(struct client_mount *self, const struct mirror_state *state)
 {
     struct err err = {0};
+    if (client_core_choose_prefix(&self->core, state->source.prefix, &err) != ERR_OK ||
+        check_local_files(self, &err) != ERR_OK) {
+        fail(&self->mount, &err);
+        return;
+    }
     const char *warning =
         state->source.is_guarded ? shown_owner_warning(self->mount.options) : NULL;
     if (warning)
@@ -106,12 +124,13 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
                           "publish or move those that are still needed. If a package has "
                           "installed any of them, its updates will fail, because the mount is "
                           "read-only; use \"concordfs sync\" for such a folder");
-    if (client_core_choose_prefix(&self->core, state->source.prefix, &err) != ERR_OK ||
-        mount_open(&self->mount, mirror_kv(self->core.host.shown), &err) != ERR_OK) {
+    if (mount_open(&self->mount, mirror_kv(self->core.host.shown), &err) != ERR_OK) {
         fail(&self->mount, &err);
         return;
     }
     client_core_commit(&self->core);
+    if (self->is_first_mount)
+        client_folder_end_first_mount(&self->core.folder);
     mount_serve(&self->mount, NULL,
                 self->core.host.refusal.code ? self->core.host.refusal.text : NULL);
 }
@@ -201,6 +220,7 @@ static void serve(struct client_mount *self)
     struct client_core *core = &self->core;
     shown_owner_set_default(core->options);
     mount_catch_signals(&self->mount);
+    self->is_first_mount = client_folder_begin_mount(&core->folder, !core->is_first);
     if (core->is_first)
         covered_inherit_label(&self->mount);
     checker_clear(&core->folder);

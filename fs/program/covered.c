@@ -1,12 +1,17 @@
 #include "fs/program/covered.h"
 
 #include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "fs/sync/folder_visit.h"
 #include "proto/base/mem.h"
+#include "proto/layout.h"
 
 #define NAMES_MAX 3
+#define UNPUBLISHED_MAX 20 /* the search ends after so many, since the folder may be huge */
 
 void covered_warn_of_files(const struct mount *mount, const char *advice)
 {
@@ -30,6 +35,70 @@ void covered_warn_of_files(const struct mount *mount, const char *advice)
     if (count)
         daemon_announce(mount->daemon, (const char *)line.data);
     buf_release(&line);
+}
+
+struct search {
+    const struct mount *mount;
+    struct mirror *copy;
+    struct buf path; /* of the current entry, relative to the mount point */
+    size_t count;    /* of unpublished files */
+};
+
+static bool is_published(const struct search *search, bool is_folder)
+{
+    struct bytes prefix = bytes_of_text(search->mount->options->fs.prefix);
+    struct kv_request request = {.kind = KV_LOOKUP};
+    struct buf key = {0};
+    bool is_found = layout_key_of_path(prefix, buf_bytes(&search->path), &key);
+    if (is_found) {
+        request.lookup = kv_lookup_of(buf_bytes(&key));
+        is_found = !mirror_read(search->copy, &request) && request.name.is_directory == is_folder;
+    }
+    kv_request_release(&request);
+    buf_release(&key);
+    return is_found;
+}
+
+static void announce_unpublished(struct search *search)
+{
+    char *line =
+        ++search->count > UNPUBLISHED_MAX
+            ? mem_xstrdup("further local files are not published")
+            : mem_xformat("local file \"%s/%.*s\" is not published", search->mount->mountpoint,
+                          (int)search->path.size, (const char *)search->path.data);
+    daemon_announce(search->mount->daemon, line);
+    free(line);
+}
+
+/* A folder that cannot be listed may have files, so it has to be published itself. */
+static int examine(void *context, int folder, const char *name)
+{
+    struct search *search = context;
+    size_t parent_size = search->path.size;
+    buf_append_format(&search->path, "%s%s", parent_size ? "/" : "", name);
+    int error = folder_visit(folder, name, examine, search);
+    bool is_folder = error != ENOTDIR && error != ELOOP;
+    if (error && error != ENOENT && error != ECANCELED && !is_published(search, is_folder))
+        announce_unpublished(search);
+    search->path.size = parent_size;
+    return search->count > UNPUBLISHED_MAX ? ECANCELED : 0;
+}
+
+enum err_code covered_check_published(const struct mount *mount, struct mirror *copy,
+                                      struct err *err)
+{
+    struct search search = {.mount = mount, .copy = copy};
+    /* A mount point that cannot be listed has a dead mount, which hides its files already. */
+    if (!mount_is_successor(mount))
+        (void)!folder_visit(AT_FDCWD, mount->mountpoint, examine, &search);
+    buf_release(&search.path);
+    if (!search.count)
+        return ERR_OK;
+    return err_set(err, ERR_INVALID,
+                   "nothing was mounted, because that would hide local files that are not "
+                   "published: publish them or move them away, and start again; or add -o nonempty "
+                   "to hide them. If a package has installed them, or to keep them beside the "
+                   "published files, use \"concordfs sync\"");
 }
 
 void covered_inherit_label(struct mount *mount)

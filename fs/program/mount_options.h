@@ -17,6 +17,7 @@ enum mount_option_keeping { NOT_KEPT, KEPT_IN_VIEW, KEPT_IN_COMMANDS };
 struct mount_options {
     struct fs_options fs;
     bool allow_other, allow_dev_suid, no_exec, is_sync, debug;
+    bool may_hide_files;  /* nonempty */
     bool no_suid, no_dev; /* they were given, and no dev_suid has followed */
     struct selinux_labels labels;
     enum mount_restart restart;
