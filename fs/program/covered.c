@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster/command/terminal.h"
 #include "fs/sync/folder_visit.h"
 #include "proto/base/mem.h"
 #include "proto/layout.h"
@@ -61,12 +62,15 @@ static bool is_published(const struct search *search, bool is_folder)
 
 static void announce_unpublished(struct search *search)
 {
+    struct buf name = {0};
+    terminal_escape(buf_bytes(&search->path), TERMINAL_NAME, &name);
     char *line =
         ++search->count > UNPUBLISHED_MAX
             ? mem_xstrdup("further local files are not published")
             : mem_xformat("local file \"%s/%.*s\" is not published", search->mount->mountpoint,
-                          (int)search->path.size, (const char *)search->path.data);
+                          (int)name.size, (const char *)name.data);
     daemon_announce(search->mount->daemon, line);
+    buf_release(&name);
     free(line);
 }
 
@@ -94,11 +98,13 @@ enum err_code covered_check_published(const struct mount *mount, struct mirror *
     buf_release(&search.path);
     if (!search.count)
         return ERR_OK;
-    return err_set(err, ERR_INVALID,
-                   "nothing was mounted, because that would hide local files that are not "
-                   "published: publish them or move them away, and start again; or add -o nonempty "
-                   "to hide them. If a package has installed them, or to keep them beside the "
-                   "published files, use \"concordfs sync\"");
+    return err_set(
+        err, ERR_INVALID,
+        "nothing was mounted, because that would hide local files. Publish them (under a policy, "
+        "wait for the rollout, or promote it) or move them away, and start again; or add -o "
+        "nonempty "
+        "to hide them. To keep them, as those of a package, use \"concordfs sync\" with a new data "
+        "folder and invitation, and let a member \"host forget\" this mount");
 }
 
 void covered_inherit_label(struct mount *mount)

@@ -3,7 +3,7 @@
  *   - A folder that git ignores as a whole, such as build output, has no ignored paths.
  *   - A submodule, another checkout within the folder, and the target of a link are judged by their
  *     own repository too.
- *   - Under sudo, what the calling user ignores counts as well. If git fails for root in another
+ *   - Under sudo to root, what the calling user ignores counts as well. If git fails for root in another
  *     account's checkout, it is asked again as that account.
  *   - git runs only for a folder in a checkout, and starts no command that its configuration names.
  */

@@ -30,7 +30,8 @@ struct publish_safeguards {
 bool publish_safeguards_examine(struct publish_safeguards *self, const struct publish_plan *plan);
 /* Returns true if a dry run must not print the content of a change of the plan, because many people
  * can read a log: not all users can read it in the cluster or in the source, or git ignores it. In
- * the source of a file whose mode is stated, it is enough that the group can. */
+ * the source of a file whose mode is stated, it is enough that the group can, unless --ignored
+ * admits it. */
 bool publish_safeguards_is_secret(const struct publish_safeguards *self,
                                   const struct history_difference *change);
 /* Prints every reason for the refusal, with its remedy, on standard error. */
