@@ -46,6 +46,7 @@ struct author {
     uint32_t session;
     /* The marked save that this revision continues or finishes (fs/open/mark.h), or 0. */
     kv_rev continues;
+    struct bytes requester; /* "user@host" whose abort the leader carries out; borrowed */
 };
 
 struct note_rename {

@@ -71,6 +71,7 @@ libproto_a_SOURCES = \
 	proto/request.h proto/request_pb.h \
 	proto/rollout.c proto/rollout.h proto/rollout_pb.c \
 	proto/rollout_edits.c proto/rollout_edits.h \
+	proto/rollout_actions.c proto/rollout_actions.h \
 	proto/rollout_pause.c proto/rollout_pause.h \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h proto/status_table.h proto/status_text.c \

@@ -238,7 +238,8 @@ struct rollout_result rollout_result_so_far(const struct rollout_record *record)
                                     .unaffected = progress->unaffected,
                                     .silent = progress->silent,
                                     .departed = record->departed,
-                                    .outer_size = progress->outer_size};
+                                    .outer_size = progress->outer_size,
+                                    .action = record->ending};
     memcpy(result.cause, record->cause, sizeof result.cause);
     return result;
 }

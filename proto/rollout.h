@@ -63,6 +63,9 @@ static inline bool rollout_is_author(const struct author *author)
 #define ROLLOUT_HOSTS_MAX 32
 #define ROLLOUT_GROUP_SIZE 65 /* as FLEET_NAME_SIZE */
 #define ROLLOUT_TEXT_SIZE 400
+/* Of an action or a pause, in bytes. Both fit into one struct err, together with the folder. */
+#define ROLLOUT_REASON_MAX 160
+#define ROLLOUT_AUTHOR_MAX 100
 #define ROLLOUT_SILENCE_MS                                                                         \
     360000 /* a host that is cut off returns by itself after five minutes                          \
             */
@@ -140,6 +143,25 @@ enum rollout_request {
     ROLLOUT_REQUEST_RESTART,
 };
 
+enum rollout_action_kind {
+    ROLLOUT_ACTION_NONE,
+    ROLLOUT_ACTION_PAUSE,
+    ROLLOUT_ACTION_RESUME,
+    ROLLOUT_ACTION_PROMOTE,
+    ROLLOUT_ACTION_ABORT,
+    ROLLOUT_ACTION_RETRY,
+    ROLLOUT_ACTION_RESTART,
+};
+
+/* A command that a person has given (rollout_actions.h). It is only displayed, so it needs no level:
+ * a leader or command of 2.0 drops it from the record. Its texts are untrusted, and may be "". */
+struct rollout_action {
+    enum rollout_action_kind kind;
+    kv_time time;
+    char author[ROLLOUT_AUTHOR_MAX + 1]; /* "user@host" */
+    char reason[ROLLOUT_REASON_MAX + 1];
+};
+
 /* What the current step waits for. */
 enum rollout_wait {
     ROLLOUT_WAIT_RESULTS, /* of admitted hosts */
@@ -212,6 +234,7 @@ struct rollout_result {
     bool is_inconclusive;
     bool repeats_harm; /* but an earlier attempt with these files had failed on healthy hosts */
     char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
+    struct rollout_action action;  /* the abort or promotion that has led to it, if any */
 };
 
 /* For a failure. Returns false if nothing speaks against promoting its change. */
@@ -287,6 +310,8 @@ struct rollout_way_back {
 struct rollout_record {
     struct rollout_policy policy;
     enum rollout_request request;
+    struct rollout_action requested; /* it ends with the request */
+    struct rollout_action ending;    /* the abort or promotion whose result is still missing */
     /* Level 9. The request, ABORT or PROMOTE, ignores the limit. During a way back, such an ABORT
      * only releases the remaining hosts, unless a promotion waits for them. It ends with the
      * request. UNSET is always at once. */

@@ -103,8 +103,8 @@ static bool differs(struct bytes folder, struct bytes other)
 bool rollout_pauses_put(struct bytes list, const struct rollout_pause *pause, struct buf *ret)
 {
     size_t size = ret->size;
-    CHECK(pause->author.size <= ROLLOUT_PAUSE_AUTHOR_MAX);
-    CHECK(pause->reason.size <= ROLLOUT_PAUSE_REASON_MAX);
+    CHECK(pause->author.size <= ROLLOUT_AUTHOR_MAX);
+    CHECK(pause->reason.size <= ROLLOUT_REASON_MAX);
     size_t others = keep(list, is_before, pause->folder, ret);
     append(pause, ret);
     others += keep(list, is_after, pause->folder, ret);

@@ -21,9 +21,6 @@
 
 #define ROLLOUT_PAUSED_KEY ROLLOUT_PREFIX "paused"
 #define ROLLOUT_PAUSES_MAX 64
-/* In bytes. Both fit into one struct err, together with the folder. */
-#define ROLLOUT_PAUSE_REASON_MAX 160
-#define ROLLOUT_PAUSE_AUTHOR_MAX 100
 
 struct rollout_pause {
     struct bytes folder; /* the beginning of its keys, as in rollout.h: empty, or ends in '/' */

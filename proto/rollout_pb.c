@@ -9,6 +9,7 @@
 
 #include "proto/base/wire.h"
 #include "proto/flat_pb.h"
+#include "proto/rollout_actions.h"
 #include "proto/schema/rollout.pb-c.h"
 
 /* The stored kinds of a loss. LOSS_STOPS is only read. */
@@ -47,6 +48,9 @@ static void put_step(const struct rollout_step *step, struct buf *ret)
 static void put_result(const struct rollout_result *result, uint32_t field, struct buf *ret)
 {
     Rollout__Result message = ROLLOUT__RESULT__INIT;
+    struct buf action = {0};
+    rollout_action_encode(&result->action, &action);
+    message.action = message_field(buf_bytes(&action));
     message.is_withdrawn = result->outcome == ROLLOUT_WITHDRAWN;
     message.outcome = message.is_withdrawn ? ROLLOUT_FAILED : result->outcome;
     message.first = result->first;
@@ -67,6 +71,7 @@ static void put_result(const struct rollout_result *result, uint32_t field, stru
     message.outer_size = result->outer_size;
     message.cause = flat_text(result->cause);
     put_message(&message.base, field, ret);
+    buf_release(&action);
 }
 
 static void encode_change(const struct rollout_change *change, struct buf *ret)
@@ -145,11 +150,15 @@ static void put_waves(const struct rollout_record *record, Rollout__Record *mess
 
 void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
 {
-    struct buf progress = {0}, repeated = {0};
+    struct buf progress = {0}, repeated = {0}, requested = {0}, ending = {0};
     Rollout__Record message = ROLLOUT__RECORD__INIT;
     uint8_t canaries[HOSTS_SIZE_MAX] = {0};
     encode_progress(&record->progress, &progress);
     encode_change(&record->repeats.last, &repeated);
+    rollout_action_encode(&record->requested, &requested);
+    rollout_action_encode(&record->ending, &ending);
+    message.requested = message_field(buf_bytes(&requested));
+    message.ending = message_field(buf_bytes(&ending));
     message.bake_ms = record->policy.bake_ms;
     message.max_failures = record->policy.max_failures;
     message.is_once = record->policy.is_once;
@@ -197,6 +206,8 @@ void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
         put_result(&record->withdrawn, FIELD_WITHDRAWN, ret);
     for (size_t i = 0; i < record->losses.count; i++)
         put_loss(&record->losses.attempts[i], ret);
+    buf_release(&ending);
+    buf_release(&requested);
     buf_release(&repeated);
     buf_release(&progress);
 }
@@ -249,7 +260,8 @@ static bool get_result(struct bytes from, struct rollout_result *ret)
                                    .excused = narrow(message.excused),
                                    .unaffected = narrow(message.unaffected),
                                    .silent = narrow(message.silent),
-                                   .outer_size = narrow(message.outer_size)};
+                                   .outer_size = narrow(message.outer_size),
+                                   .action = rollout_action_decode(message_bytes(message.action))};
     if (message.is_withdrawn)
         ret->outcome = ROLLOUT_WITHDRAWN;
     return ret->first >= 0 && ret->target >= 0 && ret->undo >= 0 && ret->time >= 0 &&
@@ -412,6 +424,8 @@ bool rollout_record_decode(struct bytes from, struct rollout_record *ret)
                                    .step = (uint32_t)message.step,
                                    .confirmed_total = message.confirmed_total,
                                    .failed_total = message.failed_total};
+    ret->requested = rollout_action_decode(message_bytes(message.requested));
+    ret->ending = rollout_action_decode(message_bytes(message.ending));
     return get_lists(from, ret) && get_progress(message_bytes(message.progress), &ret->progress) &&
            flat_copy_text(message.cause, ret->cause, sizeof ret->cause) &&
            get_safeguards(&message, ret) && get_waves(&message, ret) &&

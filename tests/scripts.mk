@@ -296,6 +296,7 @@ SHORT_TESTS = \
 	tests/script/rollout-pins \
 	tests/script/rollout-reboot \
 	tests/script/rollout-pause \
+	tests/script/rollout-actions \
 	tests/script/rollout-restart \
 	tests/script/rollout-wave-commands \
 	tests/script/socket \

@@ -19,15 +19,24 @@ static enum err_code read_key(struct client *client, const char *prefix, struct 
     return ERR_OK;
 }
 
-enum err_code rollout_list_read(struct client *client, struct rollout_list *list, struct err *err)
+static enum err_code read_list(struct client *client, const char *key, bool serializable,
+                               struct buf *ret, kv_rev *ret_mod_revision, struct err *err)
 {
     struct kv_item item;
-    enum err_code code =
-        read_key(client, ROLLOUT_FOLDERS_KEY, BYTES_EMPTY, false, &item, &(kv_rev){0}, err);
+    enum err_code code = read_key(client, key, BYTES_EMPTY, serializable, &item, &(kv_rev){0}, err);
     if (code)
         return code;
-    buf_assign(&list->stored, item.value);
-    list->mod_revision = item.mod_revision;
+    buf_assign(ret, item.value);
+    *ret_mod_revision = item.mod_revision;
+    return ERR_OK;
+}
+
+enum err_code rollout_list_read(struct client *client, struct rollout_list *list, struct err *err)
+{
+    enum err_code code =
+        read_list(client, ROLLOUT_FOLDERS_KEY, false, &list->stored, &list->mod_revision, err);
+    if (code)
+        return code;
     list->count = 0;
     struct cursor cursor = cursor_of(buf_bytes(&list->stored));
     while (list->count < ROLLOUT_FOLDERS_MAX &&
@@ -53,14 +62,13 @@ const struct bytes *rollout_list_find(const struct rollout_list *list, struct by
 enum err_code pause_list_read(struct client *client, bool serializable, struct pause_list *list,
                               struct err *err)
 {
-    struct kv_item item;
-    enum err_code code =
-        read_key(client, ROLLOUT_PAUSED_KEY, BYTES_EMPTY, serializable, &item, &(kv_rev){0}, err);
-    if (code)
-        return code;
-    buf_assign(&list->stored, item.value);
-    list->mod_revision = item.mod_revision;
-    return ERR_OK;
+    return read_list(client, ROLLOUT_PAUSED_KEY, serializable, &list->stored, &list->mod_revision,
+                     err);
+}
+
+enum err_code action_list_read(struct client *client, struct action_list *list, struct err *err)
+{
+    return read_list(client, ROLLOUT_ACTIONS_KEY, false, &list->stored, &list->mod_revision, err);
 }
 
 void pause_list_release(struct pause_list *list)

@@ -36,6 +36,16 @@ void pause_list_release(struct pause_list *list);
 bool pause_list_find(const struct pause_list *list, struct bytes folder,
                      struct rollout_pause *ret) MUST_USE;
 
+/* The last actions (proto/rollout_actions.h). Zeroed memory is an empty list; release stored. */
+struct action_list {
+    struct buf stored;
+    kv_rev mod_revision;
+};
+
+/* Replaces the contents of list. */
+enum err_code action_list_read(struct client *client, struct action_list *list,
+                               struct err *err) MUST_USE;
+
 enum err_code rollout_view_read(struct client *client, struct bytes folder,
                                 struct rollout_view *ret, struct err *err) MUST_USE;
 /* As rollout_view_read, from the member's own state: it needs no leader, and may be outdated. */

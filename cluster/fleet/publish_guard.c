@@ -7,6 +7,7 @@
 #include "cluster/fleet/report_table.h"
 #include "proto/feed.h"
 #include "proto/pieces.h"
+#include "proto/rollout_actions.h"
 #include "proto/rollout_pause.h"
 #include "proto/status.h"
 
@@ -344,10 +345,12 @@ static struct bytes reduce_folders(const struct publish_guard *guard, struct byt
 }
 
 /* A pause above the prefix is shown with its reason, because it stops the credential too. */
-static bool reduce_pauses(const struct publish_guard *guard, struct kv_item *item)
+static bool reduce_list(const struct publish_guard *guard,
+                        void (*keep_overlapping)(struct bytes, struct bytes, struct buf *),
+                        struct kv_item *item)
 {
     struct buf value = {0};
-    rollout_pauses_keep_overlapping(item->value, guard->publisher->prefix, &value);
+    keep_overlapping(item->value, guard->publisher->prefix, &value);
     item->value = keep(guard, &value);
     item->size = item->value.size;
     return item->size > 0;
@@ -398,7 +401,9 @@ static bool reduce_record(const struct publish_guard *guard, struct kv_item *ite
         strip(item->key, ROLLOUT_GUARD_PREFIX, &folder))
         return is_inside(guard->publisher, folder);
     if (bytes_equal(item->key, BYTES_LITERAL(ROLLOUT_PAUSED_KEY)))
-        return reduce_pauses(guard, item);
+        return reduce_list(guard, rollout_pauses_keep_overlapping, item);
+    if (bytes_equal(item->key, BYTES_LITERAL(ROLLOUT_ACTIONS_KEY)))
+        return reduce_list(guard, rollout_actions_keep_overlapping, item);
     if (bytes_equal(item->key, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY)))
         item->value = reduce_folders(guard, item->value);
     else if (strip(item->key, ROLLOUT_RECORD_PREFIX, &folder) &&

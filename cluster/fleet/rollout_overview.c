@@ -72,6 +72,8 @@ void rollout_overview_set(struct rollout_overview *overview, const struct kv_ite
     overview->views = ARENA_NEW_ARRAY(arena, struct rollout_view, count);
     overview->pauses =
         arena_copy(arena, find_item(items, count, ROLLOUT_PAUSED_KEY, BYTES_EMPTY).value);
+    overview->actions =
+        arena_copy(arena, find_item(items, count, ROLLOUT_ACTIONS_KEY, BYTES_EMPTY).value);
     for (size_t i = 0; i < count; i++) {
         if (!bytes_starts_with(items[i].key, records))
             continue;

@@ -2,6 +2,7 @@
 #ifndef CLUSTER_FLEET_ROLLOUT_OVERVIEW_H
 #define CLUSTER_FLEET_ROLLOUT_OVERVIEW_H
 
+#include "proto/rollout_actions.h"
 #include "proto/rollout_pause.h"
 
 /* One folder. */
@@ -36,7 +37,8 @@ kv_rev rollout_view_base(const struct rollout_view *view);
 struct rollout_overview {
     struct rollout_view *views;
     size_t count;
-    struct bytes pauses; /* the list of rollout_pause.h */
+    struct bytes pauses;  /* the list of rollout_pause.h */
+    struct bytes actions; /* the list of rollout_actions.h */
     struct arena arena;
 };
 

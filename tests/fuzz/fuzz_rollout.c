@@ -1,6 +1,6 @@
 /* The stored keys of rollouts. The input is taken as each of them. */
 #include "proto/base/check.h"
-#include "proto/rollout.h"
+#include "proto/rollout_actions.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -45,8 +45,23 @@ static void take_names(struct bytes from)
     buf_release(&name);
 }
 
+static void take_actions(struct bytes from)
+{
+    struct rollout_action action = {.kind = ROLLOUT_ACTION_ABORT};
+    struct buf list = {0};
+    struct bytes folder;
+    size_t count = 0;
+    rollout_actions_add(from, BYTES_LITERAL("/app/"), &action, &list);
+    for (struct cursor cursor = cursor_of(buf_bytes(&list));
+         rollout_actions_next(&cursor, BYTES_EMPTY, &folder, &action); count++)
+        CHECK(rollout_action_name(action.kind) && strlen(action.reason) <= ROLLOUT_REASON_MAX);
+    CHECK(count >= 1 && count <= ROLLOUT_ACTIONS_MAX);
+    buf_release(&list);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    take_actions(bytes_of(data, size));
     take_record(bytes_of(data, size));
     take_admitted(bytes_of(data, size));
     take_names(bytes_of(data, size));

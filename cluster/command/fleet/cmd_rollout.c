@@ -10,6 +10,7 @@
 #include "cluster/command/fleet/pause_admin.h"
 #include "cluster/command/fleet/rollout_admin.h"
 #include "cluster/command/fleet/rollout_format.h"
+#include "cluster/command/fleet/rollout_signature.h"
 #include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/fleet/staged_files.h"
 #include "cluster/command/terminal.h"
@@ -21,17 +22,19 @@ static const char help[] =
     "usage: concordfs rollout set DIR [--steps STEPS] [--bake TIME] [--max-failures N]\n"
     "                                 [--max-parallel N]\n"
     "       concordfs rollout status [--join FILE] [DIR]\n"
-    "       concordfs rollout promote [--force] [--at-once] DIR\n"
-    "       concordfs rollout abort [--at-once] DIR\n"
+    "       concordfs rollout promote [--force] [--at-once] DIR [-m REASON]\n"
+    "       concordfs rollout abort [--at-once] DIR [-m REASON]\n"
     "       concordfs rollout pause DIR -m REASON\n"
-    "       concordfs rollout restart|retry|resume|unset DIR\n"
+    "       concordfs rollout restart|retry|resume DIR [-m REASON]\n"
+    "       concordfs rollout unset DIR\n"
     "\n"
     "With a policy, every change of the folder DIR reaches the client mounts in steps. If hosts\n"
     "fail, they return to the confirmed files. The cluster also undoes the changes in DIR, if one\n"
     "job made them all. Run the command on a member.\n"
     "\n"
     "  set                 give DIR a policy, or change the given parts of its policy\n"
-    "  status              print the progress and the last results; without DIR, of all policies\n"
+    "  status              print the progress, the last results, and who has done what and why;\n"
+    "                      without DIR, of all policies\n"
     "  pause               stop the pipelines and rollouts of DIR, which needs no policy\n"
     "  resume              end the pause of DIR\n"
     "  promote             skip the remaining steps: send DIR as it is to all hosts\n"
@@ -57,7 +60,9 @@ struct rollout_command {
     const char *reason;
     struct buf folder;
     struct pause_list pauses;
-    struct survey *survey; /* of all hosts, once a folder has needed it */
+    struct action_list actions;
+    struct rollout_action action; /* of this command */
+    struct survey *survey;        /* of all hosts, once a folder has needed it */
     struct err err;
 };
 
@@ -70,9 +75,10 @@ static const struct option_row options[] = {
      OPTION_FLAG(struct rollout_command, is_forced), .actions = "promote", .since = 4},
     {"at-once", 0, NULL, "change all hosts together, whatever --max-parallel says",
      OPTION_FLAG(struct rollout_command, is_at_once), .actions = "promote abort", .since = 20},
-    {"message", 'm', "REASON", "why DIR is paused; pipelines fail with this text",
-     OPTION_CALL(struct rollout_command, reason, pause_take_reason), .actions = "pause",
-     .since = 20},
+    {"message", 'm', "REASON",
+     "why you do this, for the status; pipelines fail with that of a pause",
+     OPTION_CALL(struct rollout_command, reason, signature_take_reason),
+     .actions = "pause resume promote abort restart retry", .since = 20},
     {OPTION_JOIN(struct rollout_command, invocation.join), .actions = "status"},
     {OPTION_JSON(struct rollout_command, invocation.is_json)},
     OPTION_DATA(struct rollout_command, invocation.data,
@@ -155,6 +161,8 @@ static void print_json(struct rollout_command *command, const struct rollout_vie
         pack_add(json, "{sb}", "restarted", order->was_needed);
     bool has_pause = view->is_paused && pause_list_find(&command->pauses, view->folder, &pause);
     pack_add(json, "{so?}", "pause", has_pause ? fleet_json_pause(&pause) : NULL);
+    pack_add(json, "{so}", "actions",
+             fleet_json_actions(buf_bytes(&command->actions.stored), view->folder));
     if (hosts)
         pack_add(json, "{so}", "allowed_failures",
                  pack_unsigned(policy_allowed_failures(&view->record.policy, view->folder, hosts)));
@@ -201,6 +209,38 @@ static void print_result(const struct invocation *invocation, const struct rollo
     buf_release(&text);
 }
 
+static void print_action(struct invocation *invocation, const struct rollout_action *action,
+                         const struct bytes *other_folder)
+{
+    char time[LOCAL_TIME_SIZE];
+    struct buf text = {0};
+    if (other_folder)
+        buf_append_format(&text, "\"%s\" ", rollout_path(invocation, *other_folder));
+    rollout_action_format(action, &text);
+    terminal_print_line(stdout, "%s  %.*s", local_time_format(action->time, time), (int)text.size,
+                        (const char *)text.data);
+    buf_release(&text);
+}
+
+/* Prints the last results, and the actions between them, newest first. */
+static void print_events(struct rollout_command *command, const struct rollout_view *view)
+{
+    const struct rollout_record *record = &view->record;
+    const struct rollout_result *result = record->results;
+    const struct rollout_result *end =
+        result + (record->result_count < RESULTS_SHOWN ? record->result_count : RESULTS_SHOWN);
+    struct cursor list = cursor_of(buf_bytes(&command->actions.stored));
+    struct rollout_action action;
+    for (struct bytes folder; rollout_actions_next(&list, view->folder, &folder, &action);) {
+        while (result < end && result->time > action.time)
+            print_result(&command->invocation, result++);
+        print_action(&command->invocation, &action,
+                     bytes_equal(folder, view->folder) ? NULL : &folder);
+    }
+    while (result < end)
+        print_result(&command->invocation, result++);
+}
+
 static void print_status(struct rollout_command *command, const struct rollout_view *view)
 {
     const struct rollout_record *record = &view->record;
@@ -223,8 +263,7 @@ static void print_status(struct rollout_command *command, const struct rollout_v
     rollout_advice_release(&advice);
     format_files(invocation, view, view->revision, "unconfirmed", &text);
     print_text(&text);
-    for (size_t i = 0; i < record->result_count && i < RESULTS_SHOWN; i++)
-        print_result(invocation, &record->results[i]);
+    print_events(command, view);
 }
 
 static void format_restart(const struct rollout_order *order, struct buf *ret)
@@ -337,7 +376,8 @@ static enum err_code print_folder(struct rollout_command *command, struct bytes 
     struct invocation *invocation = &command->invocation;
     struct rollout_view view;
     enum err_code code = rollout_view_read(&invocation->client, folder, &view, &command->err);
-    if (code || !(view.mod_revision || has_own_pause(command, folder)))
+    if (code || !(view.mod_revision || has_own_pause(command, folder) ||
+                  rollout_actions_have_folder(buf_bytes(&command->actions.stored), folder)))
         return code;
     print_view(command, &view, count);
     warn_of_missing_pin(invocation, &view);
@@ -391,6 +431,13 @@ static int status(struct rollout_command *command)
     return is_missing ? CMD_NOT_FOUND : CMD_OK;
 }
 
+static enum err_code read_lists(struct rollout_command *command)
+{
+    struct client *client = &command->invocation.client;
+    enum err_code code = pause_list_read(client, false, &command->pauses, &command->err);
+    return code ? code : action_list_read(client, &command->actions, &command->err);
+}
+
 /* Prints the result of "pause" or "resume". */
 static int print_pause(struct rollout_command *command, const char *text)
 {
@@ -403,7 +450,7 @@ static int print_pause(struct rollout_command *command, const char *text)
     enum err_code code =
         rollout_view_read(&invocation->client, buf_bytes(&command->folder), &view, &command->err);
     if (!code)
-        code = pause_list_read(&invocation->client, false, &command->pauses, &command->err);
+        code = read_lists(command);
     if (code)
         return cmd_fail_reading("rollout", code, &command->err);
     print_json(command, &view, NULL, PACK_LINE);
@@ -414,7 +461,7 @@ static int pause_folder(struct rollout_command *command)
 {
     struct invocation *invocation = &command->invocation;
     enum err_code code =
-        pause_begin(invocation, buf_bytes(&command->folder), command->reason, &command->err);
+        pause_begin(invocation, buf_bytes(&command->folder), &command->action, &command->err);
     return code ? invocation_fail(invocation, code, &command->err)
                 : print_pause(command, "paused; pipelines cannot change it, and rollouts wait");
 }
@@ -422,7 +469,8 @@ static int pause_folder(struct rollout_command *command)
 static int resume_folder(struct rollout_command *command)
 {
     struct invocation *invocation = &command->invocation;
-    enum err_code code = pause_end(invocation, buf_bytes(&command->folder), &command->err);
+    enum err_code code =
+        pause_end(invocation, buf_bytes(&command->folder), &command->action, &command->err);
     return code ? invocation_fail(invocation, code, &command->err)
                 : print_pause(command, "resumed");
 }
@@ -430,10 +478,14 @@ static int resume_folder(struct rollout_command *command)
 static int submit(struct rollout_command *command, enum rollout_request request)
 {
     struct invocation *invocation = &command->invocation;
-    struct rollout_order order = {
-        .request = request, .may_promote = command->is_forced, .is_at_once = command->is_at_once};
+    struct rollout_order order = {.request = request,
+                                  .may_promote = command->is_forced,
+                                  .is_at_once = command->is_at_once,
+                                  .action = command->action};
     enum err_code code =
         rollout_submit(invocation, buf_bytes(&command->folder), &order, &command->err);
+    if (!code && invocation->is_json)
+        code = read_lists(command);
     if (code)
         return invocation_fail(invocation, code, &command->err);
     if (invocation->is_json)
@@ -463,17 +515,45 @@ static const struct action {
     const char *name;
     int (*run)(struct rollout_command *command); /* NULL: it submits request */
     enum rollout_request request;
+    enum rollout_action_kind recorded;
 } actions[] = {
     {"set", .run = set},
     {"status", .run = status},
-    {"pause", .run = pause_folder},
-    {"resume", .run = resume_folder},
-    {"promote", .request = ROLLOUT_REQUEST_PROMOTE},
-    {"abort", .request = ROLLOUT_REQUEST_ABORT},
-    {"restart", .request = ROLLOUT_REQUEST_RESTART},
-    {"retry", .request = ROLLOUT_REQUEST_RETRY},
+    {"pause", .run = pause_folder, .recorded = ROLLOUT_ACTION_PAUSE},
+    {"resume", .run = resume_folder, .recorded = ROLLOUT_ACTION_RESUME},
+    {"promote", .request = ROLLOUT_REQUEST_PROMOTE, .recorded = ROLLOUT_ACTION_PROMOTE},
+    {"abort", .request = ROLLOUT_REQUEST_ABORT, .recorded = ROLLOUT_ACTION_ABORT},
+    {"restart", .request = ROLLOUT_REQUEST_RESTART, .recorded = ROLLOUT_ACTION_RESTART},
+    {"retry", .request = ROLLOUT_REQUEST_RETRY, .recorded = ROLLOUT_ACTION_RETRY},
     {"unset", .request = ROLLOUT_REQUEST_UNSET},
 };
+
+/* Outside a mount, "status" prints the keys of folders. Opens name as such a key, if it is no path
+ * in a mount, and the member has a record, pause or action of exactly that folder. */
+static bool open_listed_key(struct invocation *invocation, const char *name)
+{
+    struct rollout_overview overview = {0};
+    struct buf folder = {0};
+    bool is_listed =
+        invocation_try_open_key(invocation, name) &&
+        !rollout_overview_read(&invocation->client, false, &overview, &(struct err){0});
+    rollout_folder_of_scope(&invocation->location.scope, &folder);
+    is_listed = is_listed && (rollout_overview_find(&overview, buf_bytes(&folder)) ||
+                              rollout_pauses_find(overview.pauses, buf_bytes(&folder), NULL) ||
+                              rollout_actions_have_folder(overview.actions, buf_bytes(&folder)));
+    rollout_overview_release(&overview);
+    buf_release(&folder);
+    return is_listed;
+}
+
+static int open_folder(struct invocation *invocation)
+{
+    if (!invocation->word_count)
+        return invocation_open_anywhere(invocation);
+    return open_listed_key(invocation, invocation->words[0])
+               ? CMD_OK
+               : invocation_open(invocation, invocation->words[0]);
+}
 
 static int run(struct rollout_command *command, const struct action *action)
 {
@@ -485,8 +565,7 @@ static int run(struct rollout_command *command, const struct action *action)
     if (action->run == pause_folder && !(command->reason && command->reason[0]))
         return cmd_usage("rollout", "-m REASON is missing; it tells your colleagues why their "
                                     "pipelines fail");
-    int result = invocation->word_count ? invocation_open(invocation, invocation->words[0])
-                                        : invocation_open_anywhere(invocation);
+    int result = open_folder(invocation);
     if (result == CMD_OK && (action->run == set || action->run == pause_folder))
         result = path_slips_check_key(invocation);
     if (result != CMD_OK)
@@ -496,7 +575,11 @@ static int run(struct rollout_command *command, const struct action *action)
     bool reads_backup = code == ERR_READ_ONLY && action->run == status;
     if (code && !reads_backup)
         return cmd_fail_reading("rollout", code, &command->err);
-    if ((code = pause_list_read(&invocation->client, false, &command->pauses, &command->err)))
+    code = read_lists(command);
+    if (!code && action->recorded)
+        code = signature_make(&invocation->client, action->recorded, command->reason,
+                              &command->action, &command->err);
+    if (code)
         return cmd_fail_reading("rollout", code, &command->err);
     rollout_folder_of_scope(&invocation->location.scope, &command->folder);
     return action->run ? action->run(command) : submit(command, action->request);
@@ -510,6 +593,7 @@ static int rollout_main(void *state, struct command_line *line)
     survey_free(command->survey);
     buf_release(&command->folder);
     pause_list_release(&command->pauses);
+    buf_release(&command->actions.stored);
     return invocation_finish(&command->invocation, result);
 }
 

@@ -9,6 +9,8 @@ struct json_t *fleet_json_hosts(const struct survey *survey);
 /* path is the folder as the user knows it. */
 struct json_t *fleet_json_rollout(const struct rollout_view *view, struct bytes path, kv_time now);
 struct json_t *fleet_json_pause(const struct rollout_pause *pause);
+/* Returns those of a list (proto/rollout_actions.h) that overlap folder. */
+struct json_t *fleet_json_actions(struct bytes list, struct bytes folder);
 struct json_t *fleet_json_advice(const struct rollout_advice *advice);
 /* The result must have hosts or staged changes. */
 struct json_t *fleet_json_wait(const struct host_wait *wait);

@@ -137,6 +137,8 @@ static json_t *result_of(const struct rollout_result *result)
     pack_add(json, "{so so? so}", "undo", number_or_null(result->undo), "time",
              pack_time_if(result->time, result->time), "summary", pack_take(&summary));
     pack_add(json, "{sb}", "inconclusive", result->is_inconclusive);
+    pack_add(json, "{sb so so}", "aborted", result->action.kind == ROLLOUT_ACTION_ABORT, "author",
+             text_or_null(result->action.author), "reason", text_or_null(result->action.reason));
     return json;
 }
 
@@ -218,6 +220,19 @@ json_t *fleet_json_pause(const struct rollout_pause *pause)
     return pack("{so so so so}", "prefix", pack_bytes(pause->folder), "author",
                 pack_bytes(pause->author), "since", pack_time_if(true, pause->since), "reason",
                 pack_bytes(pause->reason));
+}
+
+json_t *fleet_json_actions(struct bytes list, struct bytes folder)
+{
+    json_t *actions = json_array();
+    struct cursor cursor = cursor_of(list);
+    struct rollout_action action;
+    for (struct bytes found; rollout_actions_next(&cursor, folder, &found, &action);)
+        pack_element(actions,
+                     pack("{ss so so so so}", "action", rollout_action_name(action.kind), "prefix",
+                          pack_bytes(found), "time", pack_time_if(true, action.time), "author",
+                          text_or_null(action.author), "reason", text_or_null(action.reason)));
+    return actions;
 }
 
 json_t *fleet_json_advice(const struct rollout_advice *advice)

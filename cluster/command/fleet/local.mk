@@ -38,6 +38,7 @@ libcluster_a_SOURCES += \
 	cluster/command/fleet/staged_files.c cluster/command/fleet/staged_files.h \
 	cluster/command/fleet/fleet_json_jansson.c cluster/command/fleet/fleet_json.h \
 	cluster/command/fleet/rollout_format.c cluster/command/fleet/rollout_format.h \
+	cluster/command/fleet/rollout_signature.c cluster/command/fleet/rollout_signature.h \
 	cluster/command/fleet/source_tree.c cluster/command/fleet/source_tree.h \
 	cluster/command/fleet/staged_search.c cluster/command/fleet/staged_search.h \
 	cluster/command/fleet/wait_format.c cluster/command/fleet/wait_format.h \

@@ -5,59 +5,14 @@
 #include <unistd.h>
 
 #include "cluster/command/fleet/rollout_admin.h"
-#include "cluster/command/history/describe.h"
+#include "cluster/command/fleet/rollout_signature.h"
 #include "cluster/command/history/reader.h"
-#include "cluster/command/member_table.h"
-#include "cluster/command/terminal.h"
-#include "cluster/platform/clock.h"
 #include "proto/level.h"
 
-/* Pipelines of older releases print the reason without escaping it. */
-static bool is_printable(struct bytes text)
-{
-    struct buf escaped = {0};
-    terminal_escape(text, TERMINAL_NAME, &escaped);
-    bool is_same = bytes_equal(buf_bytes(&escaped), text);
-    buf_release(&escaped);
-    return is_same;
-}
-
-int pause_take_reason(const struct option_use *use)
-{
-    struct bytes reason = bytes_of_text(use->value);
-    if (reason.size > ROLLOUT_PAUSE_REASON_MAX)
-        return cmd_usage(use->command, "%s: the reason has %zu bytes; shorten it to %d", use->name,
-                         reason.size, ROLLOUT_PAUSE_REASON_MAX);
-    if (!is_printable(reason))
-        return cmd_usage(use->command,
-                         "%s: the reason must be one line of UTF-8, without control characters",
-                         use->name);
-    return option_take_text(use);
-}
-
-/* Appends the calling user and the member, as "concordfs log" shows the author of a change. */
-static enum err_code read_author(struct client *client, struct buf *ret, struct err *err)
-{
-    const struct status_report *status;
-    const struct status_member *member = NULL;
-    struct arena arena = {0};
-    struct note note = {.author = author_of_process(getpid(), geteuid())};
-    enum err_code code = client_read_status(client, &status, err);
-    if (!code)
-        code = member_table_read(client, status_report_copy(status, &arena), &arena, &member, err);
-    for (; member; member = member->next)
-        if (member->is_self)
-            note.host = member->name;
-    note.author.program[0] = '\0';
-    describe_author(&note, ret);
-    if (ret->size > ROLLOUT_PAUSE_AUTHOR_MAX)
-        ret->size = ROLLOUT_PAUSE_AUTHOR_MAX;
-    arena_release(&arena);
-    return code;
-}
-
-/* Replaces the list that was read as old. CONFLICT: it has changed since. */
+/* Replaces the list that was read as old, and records the action of folder. CONFLICT: either has
+ * changed since. */
 static enum err_code store(struct client *client, const struct pause_list *old, struct bytes list,
+                           struct bytes folder, const struct rollout_action *action,
                            struct err *err)
 {
     struct bytes key = BYTES_LITERAL(ROLLOUT_PAUSED_KEY);
@@ -67,7 +22,8 @@ static enum err_code store(struct client *client, const struct pause_list *old, 
         fleet_txn_put(&txn, key, list);
     else
         fleet_txn_delete(&txn, key);
-    return rollout_run_txn(client, &txn, err);
+    enum err_code code = signature_add(client, folder, action, &txn, err);
+    return code ? code : rollout_run_txn(client, &txn, err);
 }
 
 /* Warns with the path of the pause, verb, and "paused by ..". */
@@ -81,18 +37,23 @@ static void warn_of_pause(struct invocation *invocation, const struct rollout_pa
     buf_release(&text);
 }
 
-static enum err_code try_begin(struct invocation *invocation, const struct rollout_pause *pause,
-                               struct pause_list *old, struct err *err)
+static enum err_code try_begin(struct invocation *invocation, struct bytes folder,
+                               const struct rollout_action *action, struct pause_list *old,
+                               struct err *err)
 {
+    struct rollout_pause pause = {.folder = folder,
+                                  .author = bytes_of_text(action->author),
+                                  .reason = bytes_of_text(action->reason),
+                                  .since = action->time};
     struct buf list = {0};
     enum err_code code = pause_list_read(&invocation->client, false, old, err);
-    if (!code && !rollout_pauses_put(buf_bytes(&old->stored), pause, &list))
+    if (!code && !rollout_pauses_put(buf_bytes(&old->stored), &pause, &list))
         code = err_set(err, ERR_INVALID,
                        "a cluster has at most %d pauses; resume a folder, or pause one that "
                        "contains several",
                        ROLLOUT_PAUSES_MAX);
     if (!code)
-        code = store(&invocation->client, old, buf_bytes(&list), err);
+        code = store(&invocation->client, old, buf_bytes(&list), folder, action, err);
     buf_release(&list);
     return code;
 }
@@ -119,11 +80,10 @@ static enum err_code check_known(struct invocation *invocation, struct bytes fol
                    invocation->data ? " (with --data, it is a key such as \"/web\")" : "");
 }
 
-enum err_code pause_begin(struct invocation *invocation, struct bytes folder, const char *reason,
-                          struct err *err)
+enum err_code pause_begin(struct invocation *invocation, struct bytes folder,
+                          const struct rollout_action *action, struct err *err)
 {
     struct pause_list old = {0};
-    struct buf author = {0};
     struct rollout_pause earlier;
     enum err_code code = client_require_level(&invocation->client, LEVEL_PAUSES, "a pause", err);
     if (!code)
@@ -131,19 +91,12 @@ enum err_code pause_begin(struct invocation *invocation, struct bytes folder, co
     if (!code)
         code = check_known(invocation, folder, err);
     if (!code)
-        code = read_author(&invocation->client, &author, err);
-    struct rollout_pause pause = {.folder = folder,
-                                  .author = buf_bytes(&author),
-                                  .reason = bytes_of_text(reason),
-                                  .since = clock_wall_ns(clock_system())};
-    if (!code)
         do
-            code = try_begin(invocation, &pause, &old, err);
+            code = try_begin(invocation, folder, action, &old, err);
         while (code == ERR_CONFLICT);
     if (!code && rollout_pauses_find(buf_bytes(&old.stored), folder, &earlier))
         warn_of_pause(invocation, &earlier, "gets the new reason; it was already");
     pause_list_release(&old);
-    buf_release(&author);
     return code;
 }
 
@@ -158,8 +111,8 @@ static enum err_code not_paused(struct invocation *invocation, struct bytes fold
 }
 
 /* Sets list to the pauses that remain. */
-static enum err_code try_end(struct invocation *invocation, struct bytes folder, struct buf *list,
-                             struct err *err)
+static enum err_code try_end(struct invocation *invocation, struct bytes folder,
+                             const struct rollout_action *action, struct buf *list, struct err *err)
 {
     struct pause_list old = {0};
     enum err_code code = pause_list_read(&invocation->client, false, &old, err);
@@ -168,18 +121,19 @@ static enum err_code try_end(struct invocation *invocation, struct bytes folder,
     buf_clear(list);
     rollout_pauses_remove(buf_bytes(&old.stored), folder, list);
     if (!code)
-        code = store(&invocation->client, &old, buf_bytes(list), err);
+        code = store(&invocation->client, &old, buf_bytes(list), folder, action, err);
     pause_list_release(&old);
     return code;
 }
 
-enum err_code pause_end(struct invocation *invocation, struct bytes folder, struct err *err)
+enum err_code pause_end(struct invocation *invocation, struct bytes folder,
+                        const struct rollout_action *action, struct err *err)
 {
     struct buf list = {0};
     struct rollout_pause other;
     enum err_code code;
     do
-        code = try_end(invocation, folder, &list, err);
+        code = try_end(invocation, folder, action, &list, err);
     while (code == ERR_CONFLICT);
     if (!code && rollout_pauses_find_overlap(buf_bytes(&list), folder, &other))
         warn_of_pause(invocation, &other, "is still");

@@ -5,19 +5,17 @@
 #define CLUSTER_COMMAND_FLEET_PAUSE_ADMIN_H
 
 #include "cluster/command/history/invocation.h"
+#include "proto/rollout.h"
 
-/* Validates the reason of a pause, and stores it as OPTION_TEXT does. */
-int pause_take_reason(const struct option_use *use);
-
-/* Pauses folder in the name of the calling user. It replaces an earlier pause of the same folder.
+/* Pauses folder with the author and reason of action. It replaces an earlier pause of the same folder.
  * Errors:
  *   NOT_CAPABLE  the cluster is below LEVEL_PAUSES
  *   NOT_FOUND    folder has no policy, does not exist, and is not in the history
  *   INVALID      folder is a file; the list of pauses is full */
-enum err_code pause_begin(struct invocation *invocation, struct bytes folder, const char *reason,
-                          struct err *err) MUST_USE;
+enum err_code pause_begin(struct invocation *invocation, struct bytes folder,
+                          const struct rollout_action *action, struct err *err) MUST_USE;
 /* Ends the pause of exactly this folder. NOT_FOUND: it has none. */
 enum err_code pause_end(struct invocation *invocation, struct bytes folder,
-                        struct err *err) MUST_USE;
+                        const struct rollout_action *action, struct err *err) MUST_USE;
 
 #endif

@@ -326,6 +326,9 @@ static void explain_pause(struct adviser *self)
     add_note(self, "paused", ADVICE_NOTABLE, "");
     suggest_for_folder(self, "resume", pause->folder, path,
                        "to let pipelines and rollouts continue");
+    if (self->record->state == ROLLOUT_RUNNING ||
+        (self->record->state == ROLLOUT_IDLE && self->facts->view->waiting_last))
+        suggest_abort(self);
     /* A change that waits may be the repair. One that runs may be the reason for the pause. */
     if (self->record->state == ROLLOUT_IDLE && self->facts->view->waiting_last &&
         !rollout_is_going_back(self->record) && !may_be_harmful(self->record))

@@ -128,6 +128,18 @@ void wait_format_progress(const struct staged_change *change, struct buf *ret)
         rollout_format_progress(record, clock_wall_ns(clock_system()), ret);
 }
 
+/* Tells a pipeline whom to ask. */
+static void format_action(const struct rollout_action *action, struct buf *ret)
+{
+    if (!action->author[0])
+        return;
+    buf_append_format(ret, " (by ");
+    terminal_escape(bytes_of_text(action->author), TERMINAL_NAME, ret);
+    buf_append_format(ret, "%s", action->reason[0] ? ": " : "");
+    terminal_escape(bytes_of_text(action->reason), TERMINAL_NAME, ret);
+    buf_append_u8(ret, ')');
+}
+
 static void end_line(const struct host_wait *wait, const struct staged_change *change,
                      struct buf *ret)
 {
@@ -153,6 +165,7 @@ void wait_format_staged(const struct host_wait *wait, const struct staged_change
         end_line(wait, change, ret);
     } else if (change->state == STAGED_DECIDED) {
         rollout_format_result(&change->result, ret);
+        format_action(&change->result.action, ret);
         end_line(wait, change, ret);
     }
     /* If later saves have withdrawn an attempt with this change, the confirmation covers only what

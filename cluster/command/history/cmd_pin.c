@@ -253,7 +253,8 @@ static int create_pin(struct invocation *invocation)
     if (!when_is_pin_name(bytes_of_text(name)))
         return cmd_usage("pin",
                          "\"%s\" cannot name a pin: use a file name that does not read as a "
-                         "revision or a time, and does not begin with \"-\", \"@\" or \".\"",
+                         "revision or a time, and does not begin with \"-\", \"@\" or \".\"; "
+                         "give a date or a number a prefix, as in backup-2026-01-31",
                          name);
     if (rollout_pin_revision(bytes_of_text(name)))
         return cmd_usage("pin", "names such as \"%s\" are reserved for the pins of rollouts", name);

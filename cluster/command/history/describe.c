@@ -193,13 +193,17 @@ void describe_author(const struct note *note, struct buf *ret)
         buf_append(ret, note->publisher);
     else if (note->api_user.size)
         buf_append(ret, note->api_user);
+    else if (author->requester.size)
+        buf_append(ret, author->requester);
     else if (rollout_is_author(author))
         buf_append(ret, BYTES_LITERAL("leader"));
     else
         buf_append(
             ret, bytes_of_text(author->has_uid ? describe_account(author->uid, false) : "unknown"));
-    buf_append_u8(ret, '@');
-    buf_append(ret, note->host);
+    if (!author->requester.size) {
+        buf_append_u8(ret, '@');
+        buf_append(ret, note->host);
+    }
     if (author->has_login_uid && !(author->has_uid && author->uid == author->login_uid))
         buf_append_format(ret, " (login %s)", describe_account(author->login_uid, false));
     if (note->publisher.size)

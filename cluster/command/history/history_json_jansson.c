@@ -30,6 +30,7 @@ void history_json_add_author(json_t *object, const struct note *note)
         pack_add(object, "{sI so}", "login_uid", (json_int_t)author->login_uid, "login_user",
                  user_of(author->login_uid));
     pack_add(object, "{so*}", "program", pack_nonempty(describe_program(author)));
+    pack_add(object, "{so*}", "aborted_by", pack_nonempty(author->requester));
     pack_add(object, "{so*}", "api_user", pack_nonempty(note->api_user));
     if (note->publisher.size)
         pack_add(object, "{so so}", "credential", pack_bytes(note->publisher), "credential_id",

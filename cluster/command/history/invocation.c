@@ -143,6 +143,19 @@ bool invocation_try_open(struct invocation *invocation, const char *path)
     return try_unescaped(invocation, path) || try_path(invocation, path);
 }
 
+bool invocation_try_open_key(struct invocation *invocation, const char *name)
+{
+    struct err ignored;
+    if (invocation->data || invocation->join || locate(invocation, name, &ignored) != ERR_NOT_FOUND)
+        return false;
+    bool is_open =
+        try_path(invocation, NULL) || client_open(&invocation->client, NULL, &ignored) == ERR_OK;
+    location_release(&invocation->location);
+    location_of_key(bytes_of_text(name), &invocation->location);
+    audit_command_resolve(name, invocation->location.scope.key);
+    return is_open;
+}
+
 int invocation_open(struct invocation *invocation, const char *path)
 {
     struct err err = {0};

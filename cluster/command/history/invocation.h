@@ -53,6 +53,9 @@ int invocation_parse(void *state, struct command_line *line, int argc, char **ar
 int invocation_open(struct invocation *invocation, const char *path);
 /* The same without a message. Returns true on success. */
 bool invocation_try_open(struct invocation *invocation, const char *path);
+/* Opens name as a key of the member that invocation_open_anywhere would use, without a message.
+ * Returns false also if name is a path in a mount, or if --data or --join makes it a key anyway. */
+bool invocation_try_open_key(struct invocation *invocation, const char *name);
 /* As invocation_open for NULL, but outside a mount it uses the default member and the key "/". */
 int invocation_open_anywhere(struct invocation *invocation);
 /* Resolves a revision argument for the invocation's path. */

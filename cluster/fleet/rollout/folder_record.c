@@ -118,6 +118,10 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
             (record->result_count - 1) * sizeof *record->results);
     *result = rollout_result_so_far(record);
     record->departed = record->shutdowns = 0;
+    record->ending = (struct rollout_action){0};
+    /* A promotion in waves can still end in another way. */
+    if (result->action.kind == ROLLOUT_ACTION_PROMOTE && outcome != ROLLOUT_PROMOTED)
+        result->action = (struct rollout_action){0};
     if (result->admitted && result->target > record->withdrawn.undo)
         record->withdrawn = (struct rollout_result){0};
     result->outcome = outcome;
@@ -152,6 +156,7 @@ void folder_enter_idle(struct work *work)
     record->cause[0] = '\0';
     record->is_aborted = record->is_promoted = false;
     record->overridden_pauses = 0;
+    record->ending = (struct rollout_action){0};
     record->untested = (struct rollout_result){0};
     folder_delete_admitted(work);
 }

@@ -22,17 +22,19 @@ static void restore(struct work *work, kv_rev unchanged_since, struct bytes kept
     const struct rollout_record *record = &work->record;
     struct buf message = {0};
     buf_append_format(&message, UNDO_MESSAGE "%s", record->target, record->cause);
+    if (record->ending.reason[0])
+        buf_append_format(&message, ": %s", record->ending.reason);
     folder->request = FOLDER_RESTORE;
-    task_change(&folder->task,
-                (struct history_change){.action = HISTORY_RESTORE,
-                                        .scope = folder_scope(folder),
-                                        .revision = folder_readable(work, record->base),
-                                        .may_be_empty = true,
-                                        .has_new_times = true,
-                                        .unchanged_since =
-                                            MUTANT(ROLLOUT_UNDOES_EDITS) ? 0 : unchanged_since,
-                                        .edits = kept_paths,
-                                        .message = buf_bytes(&message)});
+    task_change_for(&folder->task, bytes_of_text(record->ending.author),
+                    (struct history_change){.action = HISTORY_RESTORE,
+                                            .scope = folder_scope(folder),
+                                            .revision = folder_readable(work, record->base),
+                                            .may_be_empty = true,
+                                            .has_new_times = true,
+                                            .unchanged_since =
+                                                MUTANT(ROLLOUT_UNDOES_EDITS) ? 0 : unchanged_since,
+                                            .edits = kept_paths,
+                                            .message = buf_bytes(&message)});
     buf_release(&message);
 }
 

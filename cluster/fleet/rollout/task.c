@@ -4,8 +4,6 @@
 
 #include "proto/rollout.h"
 
-static const struct author author = {.program = ROLLOUT_AUTHOR};
-
 static void on_done(struct kv_request *request, enum err_code code)
 {
     struct task *task = container_of(request, struct task, request);
@@ -43,13 +41,20 @@ void task_query(struct task *task, struct history_query query)
 
 void task_change(struct task *task, struct history_change change)
 {
+    task_change_for(task, BYTES_EMPTY, change);
+}
+
+void task_change_for(struct task *task, struct bytes requester, struct history_change change)
+{
+    task->author = (struct author){.program = ROLLOUT_AUTHOR,
+                                   .requester = arena_copy(&task->arena, requester)};
     task->change = change;
     task->change.scope.key = arena_copy(&task->arena, change.scope.key);
     task->change.name = arena_copy(&task->arena, change.name);
     task->change.message = arena_copy(&task->arena, change.message);
     task->change.edits = arena_copy(&task->arena, change.edits);
     submit(task, (struct kv_request){
-                     .kind = KV_HISTORY_CHANGE, .change = &task->change, .author = &author});
+                     .kind = KV_HISTORY_CHANGE, .change = &task->change, .author = &task->author});
 }
 
 /* A result would be the same the next time, except that space can become free. */

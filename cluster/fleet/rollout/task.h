@@ -6,6 +6,7 @@
 #define CLUSTER_FLEET_ROLLOUT_TASK_H
 
 #include "cluster/fleet/fleet_txn.h"
+#include "proto/author.h"
 #include "proto/history.h"
 
 struct task {
@@ -22,6 +23,7 @@ struct task {
     /* private */
     struct history_query query;
     struct history_change change;
+    struct author author;
     struct arena arena;
 };
 
@@ -29,6 +31,8 @@ struct task {
 void task_write(struct task *task);
 void task_query(struct task *task, struct history_query query);
 void task_change(struct task *task, struct history_change change);
+/* The note of the change also names requester, as "user@host". */
+void task_change_for(struct task *task, struct bytes requester, struct history_change change);
 
 /* Returns true if an ended task may succeed when it is repeated. */
 bool task_may_retry(const struct task *task);

@@ -86,7 +86,7 @@ static void the_list_is_sorted_and_bounded(void **state)
 
 static void the_longest_reason_fits_into_the_error(void **state)
 {
-    char folder[300], author[ROLLOUT_PAUSE_AUTHOR_MAX], reason[ROLLOUT_PAUSE_REASON_MAX];
+    char folder[300], author[ROLLOUT_AUTHOR_MAX], reason[ROLLOUT_REASON_MAX];
     struct rollout_pause pause = {bytes_of(memset(folder, '/', sizeof folder), sizeof folder),
                                   bytes_of(memset(author, 'a', sizeof author), sizeof author),
                                   bytes_of(memset(reason, 'r', sizeof reason), sizeof reason),
