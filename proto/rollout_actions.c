@@ -14,7 +14,8 @@ static const struct {
              [ROLLOUT_ACTION_PROMOTE] = {"promote", "promoted"},
              [ROLLOUT_ACTION_ABORT] = {"abort", "aborted"},
              [ROLLOUT_ACTION_RETRY] = {"retry", "retried"},
-             [ROLLOUT_ACTION_RESTART] = {"restart", "restarted"}};
+             /* Only the leader knows whether it has an effect. */
+             [ROLLOUT_ACTION_RESTART] = {"restart", "restart requested"}};
 
 void rollout_action_encode(const struct rollout_action *action, struct buf *ret)
 {
