@@ -49,6 +49,50 @@ static enum err_code check_folder(const struct privacy *privacy, struct bytes fo
     return code;
 }
 
+/* As check_folder, for all folders above key. */
+static enum err_code check_folders(const struct privacy *privacy, struct bytes key, kv_rev revision,
+                                   bool *is_public, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    for (size_t size = 0; size < key.size && !code && *is_public; size++)
+        if (key.data[size] == '/')
+            code = check_folder(privacy, bytes_of(key.data, size), revision, is_public, err);
+    return code;
+}
+
+/* Advances *revision to the last one before the file at key changed again. Leaves it as it is if
+ * one page of the log does not reach back that far. */
+static enum err_code find_end_of_version(struct client *client, struct bytes key, kv_rev *revision,
+                                         struct err *err)
+{
+    struct history_query query = {
+        .kind = HISTORY_LOG, .scope = {HISTORY_FILE, key}, .serializable = true};
+    struct history_result log;
+    enum err_code code = client_query_history(client, &query, &log, err);
+    if (code)
+        return code;
+    size_t later = 0;
+    while (later < log.count && log.points[later].revision > *revision)
+        later++;
+    if (later < log.count || !log.next)
+        *revision = later ? log.points[later - 1].revision - 1 : log.newest;
+    return ERR_OK;
+}
+
+/* As check_folders, but they may instead be open at the end of the version that key has at
+ * revision. */
+static enum err_code check_folders_of_version(const struct privacy *privacy, struct bytes key,
+                                              kv_rev revision, bool *is_public, struct err *err)
+{
+    kv_rev end = revision;
+    enum err_code code = check_folders(privacy, key, revision, is_public, err);
+    if (code || *is_public || !revision || kv_is_pin(revision))
+        return code;
+    code = find_end_of_version(privacy->client, key, &end, err);
+    *is_public = !code && end > revision;
+    return code ? code : check_folders(privacy, key, end, is_public, err);
+}
+
 enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev revision,
                             const struct history_state *state, bool *is_public, struct err *err)
 {
@@ -61,12 +105,9 @@ enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev re
         code = reader_find_last_file(privacy->client, key, &last, &now, err);
     *is_public = allows(&state->meta, S_IROTH, !privacy->has_private_keys) &&
                  (!now.exists || allows(&now.meta, S_IROTH, !privacy->has_private_keys));
-    for (size_t size = 0; size < key.size && !code && *is_public; size++) {
-        if (key.data[size] != '/')
-            continue;
-        code = check_folder(privacy, bytes_of(key.data, size), revision, is_public, err);
-        if (!code)
-            code = check_folder(privacy, bytes_of(key.data, size), last, is_public, err);
-    }
+    if (!code)
+        code = check_folders(privacy, key, last, is_public, err);
+    if (!code && *is_public)
+        code = check_folders_of_version(privacy, key, revision, is_public, err);
     return code;
 }

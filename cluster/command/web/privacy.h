@@ -2,6 +2,10 @@
  *
  * As in snapshots, the file and all folders above it must allow that both at the revision and now,
  * or when that name last had a file. An access ACL counts as a restriction.
+ *
+ * "cp -a" and tar keep a new folder closed until it is complete. So the folders may instead be open
+ * at the last revision that has the file unchanged: a snapshot of that shows it to every user. A
+ * version that was replaced or deleted while a folder was closed stays private.
  */
 #ifndef CLUSTER_COMMAND_WEB_PRIVACY_H
 #define CLUSTER_COMMAND_WEB_PRIVACY_H
