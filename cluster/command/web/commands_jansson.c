@@ -78,6 +78,7 @@ struct deletions {
     json_t *rows;
     struct change_list listed; /* one for each row */
     size_t unlisted_count;
+    int64_t until_ms;
 };
 
 /* Returns the row that already lists change, or NULL. The rows from first on are of the current
@@ -117,8 +118,32 @@ static enum err_code note_deletion(struct deletions *deletions, size_t first,
         reader_exists(&call->client, (struct history_scope){HISTORY_TREE, change->difference.key},
                       deletions->newest, &is_back, &call->err);
     if (!code && !is_back)
-        change_list_add(&deletions->listed, &change->difference, change->before_revision, 0);
+        change_list_add(&deletions->listed, &change->difference, change->before_revision,
+                        change->after_revision);
     return code;
+}
+
+/* Finds whether the name of row has changed since its deletion, so that it had a later version. The
+ * search below a large folder can take several requests, and gives up at the page's deadline. */
+static enum err_code find_later_change(const struct deletions *deletions,
+                                       const struct file_change *row, bool *ret)
+{
+    struct web_call *call = deletions->call;
+    struct history_result log;
+    struct history_query query = {
+        .kind = HISTORY_LOG,
+        .scope = {row->difference.is_directory ? HISTORY_TREE : HISTORY_FILE, row->difference.key},
+        .serializable = true,
+        .revision = deletions->newest,
+        .limit = 1};
+    do {
+        enum err_code code = client_query_history(&call->client, &query, &log, &call->err);
+        if (code)
+            return code;
+        query.revision = log.next;
+    } while (!log.count && log.next > row->after_revision && deadline_left_ms(deletions->until_ms));
+    *ret = log.count && log.points[0].revision > row->after_revision;
+    return ERR_OK;
 }
 
 static enum err_code add_deletions(struct deletions *deletions, const struct command_entry *command)
@@ -129,12 +154,15 @@ static enum err_code add_deletions(struct deletions *deletions, const struct com
     for (size_t i = 0; i < entry->change_count && !code; i++)
         if (entry->changes[i].kind == CHANGE_DELETED)
             code = note_deletion(deletions, first, &entry->changes[i]);
-    for (size_t i = first; i < deletions->listed.count; i++) {
+    for (size_t i = first; i < deletions->listed.count && !code; i++) {
         const struct file_change *row = &deletions->listed.items[i];
+        bool is_earlier = false;
+        code = find_later_change(deletions, row, &is_earlier);
         json_t *object = json_pack(
-            "{so sI sb so}", "key", web_key(row->difference.key, row->difference.is_directory),
+            "{so sI sb sb so}", "key", web_key(row->difference.key, row->difference.is_directory),
             "at", (json_int_t)row->before_revision, "isErased", row->difference.before.is_erased,
-            "entry", web_entry(deletions->call, entry, command->revisions[0], 0));
+            "isEarlier", is_earlier, "entry",
+            web_entry(deletions->call, entry, command->revisions[0], 0));
         call_note_erased(deletions->call, object, "pin", row->difference.key,
                          &row->difference.before);
         json_array_append_new(deletions->rows, object);
@@ -153,16 +181,17 @@ enum err_code web_deleted(struct web_call *call)
     if (code || !query.until)
         return code;
     query.only_deletions = true;
-    int64_t until_ms = deadline_after_ms(DELETED_SEARCH_MS);
+    deletions.until_ms = deadline_after_ms(DELETED_SEARCH_MS);
     struct command_log *log = command_log_new(&call->client, &query);
     const struct command_entry *entry = NULL;
     deletions.newest = query.until;
-    command_log_set_deadline(log, until_ms);
+    command_log_set_deadline(log, deletions.until_ms);
     do {
         code = command_log_next(log, &entry, &call->err);
         if (!code && entry)
             code = add_deletions(&deletions, entry);
-    } while (!code && entry && deletions.listed.count < DELETED_MAX && deadline_left_ms(until_ms));
+    } while (!code && entry && deletions.listed.count < DELETED_MAX &&
+             deadline_left_ms(deletions.until_ms));
     if (!code)
         add_position(call, log, path.size > scope.key.size);
     json_object_set_new(call->response, "unlisted",

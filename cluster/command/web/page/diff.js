@@ -39,7 +39,8 @@ function fileCard(file, at, hasOwnCommand) {
   const shown = file.patch === null || pin ? [] : lines(file.patch);
   return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", visible(file.text)), erasedMark(file)],
     [link("history", {path: file.key}, "History"),
-      file.kind === "deleted" ? file.before && link("files", {path: file.key, at: String(file.before)}, "Last version")
+      file.kind === "deleted"
+        ? file.before && link("files", {path: file.key, at: String(file.before)}, "Deleted version")
         : link("files", {path: file.key, at}, "Open")],
     pin ? pinnedNotice(pin) : file.patch === null && reveal(file.key),
     shown.length > 0 && element("div.patch", {"tabindex": 0, "role": "group", "aria-label": "Diff"}, shown),

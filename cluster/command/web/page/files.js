@@ -106,14 +106,15 @@ function pinList(pins) {
  * @param {Params} params
  */
 function deletedList(path, {deleted, unlisted, next}, params) {
-  const rows = deleted.map(({key, at, isErased, pin, entry}) => [
-    link("files", {path: key, at: String(at)}, tag(key.endsWith("/") ? "span.folder" : "span.file",
+  const rows = deleted.map(({key, at, isErased, isEarlier, pin, entry}) => [
+    [link("files", {path: key, at: String(at)}, tag(key.endsWith("/") ? "span.folder" : "span.file",
       decode(key.length > path.length && path.endsWith("/") && key.startsWith(path) ? key.slice(path.length) : key))),
+    isEarlier && tag("span.muted", " (an earlier deletion)")],
     moment(entry.time), authorOf(entry),
     erasedMark({isErased, pin}) ||
       link("diff", {command: String(entry.revision), path: key}, entry.undoneBy ? "Show" : "Undo"),
   ]);
-  return (rows.length > 0 || next || params.older) && card("Deleted", "Each name opens its last version",
+  return (rows.length > 0 || next || params.older) && card("Deleted", "Each name opens what was deleted",
     rows.length ? table(["Name.text", "Deleted.wide", "By.label", "Command.number"], rows)
       : tag("p.note", "Nothing was deleted in this part of the history."),
     Boolean(unlisted) && tag("p.note", `The last of these commands made ${counted(unlisted || 0, "more deletion")}. `,

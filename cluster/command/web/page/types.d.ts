@@ -155,8 +155,8 @@ interface Remarks {
 }
 
 interface Deleted extends Remarks {
-  /** at: the last revision that has all of it. */
-  deleted: {key: Key; at: number; isErased: boolean; pin?: string; entry: Entry}[];
+  /** at: the last revision that has all of it. isEarlier: the name has had a later version. */
+  deleted: {key: Key; at: number; isErased: boolean; isEarlier: boolean; pin?: string; entry: Entry}[];
   unlisted?: number;
   next?: {revision: number; path: Key};
 }
