@@ -113,7 +113,8 @@ json_t *web_command_entry(struct web_call *call, const struct command_entry *ent
     command_summarize(&web_keys, net->changes, net->change_count, &summary);
     json_t *object = web_entry(call, net, entry->revisions[0], COMMAND_CHANGES_MAX);
     bool needs_erased = erased_prevents_undo(net->changes, net->change_count);
-    json_object_set_new(object, "needsErased", json_boolean(needs_erased));
+    if (needs_erased)
+        json_object_set_new(object, "erasedIn", web_key(common, is_folder));
     offers_undo &= !needs_erased;
     json_object_update_new(
         object, json_pack("{so sI sI so sb so}", "summary", web_take_line(&summary), "first",

@@ -71,14 +71,26 @@ export const undoneNote = revision => tag("p.muted", "Its rollout has failed, an
   link("diff", {revision: String(revision)}, `revision ${revision}`), " has undone it.");
 
 /**
+ * @param {Key} path
+ * @param {number} first the revision with which the command begins
+ */
+const erasedNote = (path, first) => tag("p.muted",
+  "This cannot be undone, because the history no longer has the old content. ",
+  path.endsWith("/")
+    ? ["To get other files back, open ", link("files", {path, at: String(first - 1)}, "the folder as it was"),
+      ", and use “Restore this state”. That skips files without content, but also reverts later changes."]
+    : ["If ", link("files", {path, at: String(first - 1)}, "the file"),
+      " has a version with content, open that, and use “Restore this state”."]);
+
+/**
  * Offers the undo of a command, or says why there is none. Returns null if neither applies.
  * @param {Command} entry
  */
-export function undoCommand({undo, undoneBy, needsErased}) {
+export function undoCommand({undo, undoneBy, erasedIn, first}) {
   if (undoneBy)
     return undoneNote(undoneBy);
-  if (needsErased)
-    return tag("p.muted", "This cannot be undone, because the history no longer has the old content.");
+  if (erasedIn)
+    return erasedNote(erasedIn, first);
   return undo && [
     tag("p.muted", "To undo this, run the command on the member. It keeps what others have changed since:"),
     command(undo)];

@@ -143,8 +143,8 @@ interface Command extends Entry {
   isPartial: boolean;
   /** The command that reverts it. */
   undo: string | null;
-  /** It cannot be undone, because old content is erased. */
-  needsErased: boolean;
+  /** Only if erased content prevents its undo: the file or folder that has all its changes. */
+  erasedIn?: Key;
 }
 
 /** What any response can say about its parameters. */
