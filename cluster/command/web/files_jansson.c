@@ -154,6 +154,22 @@ static enum err_code add_pins(struct web_call *call, struct history_scope scope)
     return code;
 }
 
+/* Adds the folder of the pin that the parameter "at" means for scope. */
+static enum err_code add_pinned(struct web_call *call, struct history_scope scope)
+{
+    struct history_query query = {.kind = HISTORY_PINS,
+                                  .scope = call_pin_scope(call, scope),
+                                  .serializable = true,
+                                  .name = call_parameter(call, "at")};
+    struct history_result result;
+    enum err_code code = client_query_history(&call->client, &query, &result, &call->err);
+    if (!code && !result.count)
+        return err_set(&call->err, ERR_NOT_FOUND, "the pin has just been deleted");
+    if (!code)
+        json_object_set_new(call->response, "pinned", folder_key(result.pins[0].scope));
+    return code;
+}
+
 /* Adds the file, or if file is NULL the folder, with the command that restores it. at->revision
  * differs from at->source only for a pin. */
 static enum err_code add_state(struct web_call *call, struct bytes path,
@@ -163,14 +179,14 @@ static enum err_code add_state(struct web_call *call, struct bytes path,
     char *when = at->revision == at->source ? mem_xformat("%" PRId64, at->source)
                                             : bytes_to_text(call_parameter(call, "at"));
     json_object_set_new(call->response, "revision", json_integer(at->source));
-    if (at->revision != at->source)
-        json_object_set_new(call->response, "pinned", folder_key(call_pin_scope(call, scope)));
     json_t *commands = json_array();
     json_object_set_new(call->response, "commands", commands);
     enum err_code code =
         file ? add_file(call, path, at->revision, file) : add_folder(call, scope, at->revision);
     if (!code && !file)
         code = add_pins(call, scope);
+    if (!code && at->revision != at->source)
+        code = add_pinned(call, scope);
     if (!code && call_parameter(call, "at").size && (path.size == scope.key.size || !file) &&
         !json_object_get(call->response, "erasure"))
         code = call_add_restore(call, when, at->revision, path, commands);

@@ -7,7 +7,7 @@ import {
   badge, buttonLink, card, erasedMark, foldedCommands, form, link, pager, pinnedNotice, reveal, state, table,
   unknownPath,
 } from "./parts.js";
-import {decode} from "./route.js";
+import {address, decode} from "./route.js";
 
 const VERSIONS_MAX = 10, PINS_MAX = 20, LINES_MAX = 5000;
 
@@ -16,14 +16,17 @@ const pathOf = params => params.path === undefined ? "/" : params.path;
 
 /**
  * Returns the path with a link for each folder. Keys need not begin with "/", so "All keys" is above that folder.
+ * A pin has nothing above its own folder, so those links lead to the present.
  * @param {Files} response
  * @param {Params} params
  */
 function crumbs({path, pinned}, {at}) {
   const parts = path.match(/[^/]*\/|[^/]+/g) || [];
-  return tag("span.crumbs", link("files", {path: "", at}, "All keys"), parts.map((part, index) =>
-    index === parts.length - 1 ? tag("span", decode(part))
-      : link("files", {path: parts.slice(0, index + 1).join(""), at, pinned}, decode(part))));
+  const linkTo = (/** @type {Key} */ above, /** @type {string} */ text) => above.startsWith(pinned || "")
+    ? link("files", {path: above, at, pinned}, text)
+    : element("a", {href: address("files", {path: above}), title: "Outside the pin: opens it as it is now"}, text);
+  return tag("span.crumbs", linkTo("", "All keys"), parts.map((part, index) =>
+    index === parts.length - 1 ? tag("span", decode(part)) : linkTo(parts.slice(0, index + 1).join(""), decode(part))));
 }
 
 /**

@@ -218,7 +218,7 @@ interface Pin {
 interface Files {
   path: Key;
   revision: number;
-  /** Where the name of the pin that is shown was looked up. */
+  /** The folder of the pin that is shown. */
   pinned?: Key;
   commands: Restore[];
   names?: Attributes[];
