@@ -63,7 +63,7 @@ function file({key, type, size, mode, owner, time, pin}, {content = "", withheld
       : withheld === "private" ? reveal(key)
         : withheld ? tag("div.withheld", `This file is ${withheld === "large" ? "larger than 1 MiB" : "binary"}.`)
           : !content ? tag("div.withheld", "It has no content.")
-            : element("div.patch.plain", {"tabindex": 0, "role": "group", "aria-label": "Content"},
+            : element("div.patch", {"tabindex": 0, "role": "group", "aria-label": "Content"},
               lines.slice(0, LINES_MAX)
                 .map((line, index) => tag("div", tag("span", index + 1), tag("code", visible(line))))),
     lines.length > LINES_MAX && tag("p.note", `These are the first ${LINES_MAX} of ${lines.length} lines.`),
