@@ -8,7 +8,9 @@ import {address, decode, encode} from "./route.js";
 
 // In the order in which hosts are listed. The totals show a rare state only if a host has it.
 const STATES = ["failed", "locked-out", "late", "absent", "disconnected", "stopped", "held", "applied"];
-const RARE_STATES = ["locked-out", "disconnected", "stopped", "held"];
+// It is counted and filtered like a state, but a host has it in addition to its state.
+const WARNED = "warned";
+const RARE_STATES = ["locked-out", "disconnected", "stopped", "held", WARNED];
 const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
 // The state of a rollout borrows the colour of a host's state. Those that are missing here look like "held".
 const ROLLOUT_BADGES = new Map([
@@ -34,19 +36,25 @@ function groupBy(hosts, valueOf) {
 }
 
 /**
+ * @param {Host} host
+ * @param {string | undefined} name a state, WARNED, or nothing for all hosts
+ */
+const isAmong = (host, name) => !name || host.state === name || (name === WARNED && host.warnings.length > 0);
+
+/**
  * Returns the number of hosts in each state, as links that filter the list. The first, without a name, is "all".
  * @param {Host[]} hosts
  * @param {Params} params
  */
 function totals(hosts, params) {
-  const states = STATES.filter(name =>
-    !RARE_STATES.includes(name) || name === params.state || hosts.some(host => host.state === name));
+  const states = [...STATES, WARNED].filter(name =>
+    !RARE_STATES.includes(name) || name === params.state || hosts.some(host => isAmong(host, name)));
   return element("nav.figures", {"aria-label": "States"}, [undefined, ...states].map(name => {
-    const count = hosts.filter(host => !name || host.state === name).length;
+    const count = hosts.filter(host => isAmong(host, name)).length;
     return element(`a.${name && count ? name : ""}`, {
       "href": address("hosts", {...params, state: name, page: undefined}),
       "aria-current": params.state === name && "true",
-    }, tag("span.name", name || "all"), tag("span.value", number(count)));
+    }, tag("span.name", name === WARNED ? "with warnings" : name || "all"), tag("span.value", number(count)));
   }));
 }
 
@@ -134,6 +142,12 @@ function list(hosts, all, params) {
       page < pages && buttonLink("hosts", {...params, page: String(page + 1)}, "Next")));
 }
 
+/**
+ * @param {string} text
+ * @param {Key | undefined} filter
+ */
+const matches = (text, filter) => text.toLowerCase().includes(decode(filter).toLowerCase());
+
 /** @type {View} */
 export const hosts = {
   title: "Hosts",
@@ -142,7 +156,7 @@ export const hosts = {
     form("hosts", params, [["find", "Name or message", "all hosts"], ["group", "Group", "all groups"]], "Filter",
       keptParameter("state", params), (params.find || params.group) && buttonLink("hosts", {}, "Clear"))],
   async content(context) {
-    const {params, status} = context, text = decode(params.find).toLowerCase();
+    const {params, status} = context;
     if (!field(status, "quorum"))
       return state("The hosts are unknown without a quorum", "They keep their copies meanwhile.",
         buttonLink("cluster", {}, "See what is missing"));
@@ -156,8 +170,8 @@ export const hosts = {
       return [rollouts, state("There are no hosts yet",
         "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",
         command(commandFor(status, "host invite web --prefix /app/ --uses 100")))];
-    const chosen = response.hosts.filter(host => (!params.group || encode(host.group) === params.group) &&
-      [host.name, ...messagesOf(host)].join("\n").toLowerCase().includes(text));
+    const chosen = response.hosts.filter(host =>
+      matches(host.group, params.group) && matches([host.name, ...messagesOf(host)].join("\n"), params.find));
     const groups = groupBy(chosen, host => host.group);
     return [
       tag("ul.problems", response.silent.split("\n").filter(Boolean).map(line => tag("li", tag("p", line)))),
@@ -166,7 +180,7 @@ export const hosts = {
       tag("div.columns", groups.slice(0, GROUPS_MAX).map(([name, some]) => group(name, some))),
       groups.length > GROUPS_MAX &&
         tag("p.note", `${counted(groups.length - GROUPS_MAX, "more group")}: filter by one.`),
-      list(chosen.filter(host => !params.state || host.state === params.state), response.hosts, params),
+      list(chosen.filter(host => isAmong(host, params.state)), response.hosts, params),
     ];
   },
 };
