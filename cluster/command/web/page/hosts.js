@@ -90,6 +90,17 @@ function group(name, hosts) {
 }
 
 /**
+ * @param {Result} result
+ * @param {Key} path
+ */
+function resultItem(result, path) {
+  const {time, base, target, text} = result;
+  const change = base + 1 < target ? {from: String(base), to: String(target)} : {revision: String(target)};
+  return tag("li", link("diff", {...change, path}, badge(result.hasFailed ? "failed" : "applied", moment(time))),
+    tag("span.mono", text));
+}
+
+/**
  * A confirmed folder is green only while its hosts are well, and its last rollout has succeeded.
  * @param {Rollout} rollout
  * @param {Host[]} all
@@ -108,9 +119,7 @@ function rolloutCard(rollout, all) {
       tag("p.legend", policy || "no policy"),
       progress.split("\n").filter(Boolean).map(line => tag("p.mono", line)),
       rollout.notes.map(note => [tag("p", tag("strong", sentence(note.reason))), remedies(note.remedies)]),
-      tag("ul.reasons", results.slice(0, RESULTS_MAX).map(({time, target, hasFailed, text}) =>
-        tag("li", link("diff", {revision: String(target), path}, badge(hasFailed ? "failed" : "applied", moment(time))),
-          tag("span.mono", text))))));
+      tag("ul.reasons", results.slice(0, RESULTS_MAX).map(result => resultItem(result, path)))));
 }
 
 /**

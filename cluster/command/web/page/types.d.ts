@@ -83,6 +83,15 @@ interface Remedy {
   command: string;
 }
 
+interface Result {
+  time: number | null;
+  /** Hosts were sent the difference between these two revisions. */
+  base: number;
+  target: number;
+  hasFailed: boolean;
+  text: string;
+}
+
 interface Rollout {
   folder: Key;
   /** The number of lost hosts. */
@@ -95,7 +104,7 @@ interface Rollout {
   /** Whole lines. */
   progress: string;
   /** Newest first. */
-  results: {time: number | null, target: number, hasFailed: boolean, text: string}[];
+  results: Result[];
 }
 
 interface Hosts {
