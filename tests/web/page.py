@@ -671,10 +671,10 @@ class Test:
     def offers_no_undo_of_an_undone_change(self) -> None:
         page, undone = self.open("history?path=/app/"), ".timeline > li:has(.badge.failed)"
         page.wait_for(f"{undone} .badge", "undone")
-        page.wait_for(undone, "tee", "Its rollout has failed, and revision")
+        page.wait_for(undone, "tee", "Its rollout was undone by revision")
         assert page.texts(".badge").count("undone") == 1 and not page.texts(f"{undone} .command")
         page.activate(f"{undone} > a", "Revision")
-        page.wait_for(".body", "Its rollout has failed")
+        page.wait_for(".body", "Its rollout was undone")
         assert not page.texts(".command")
         page.activate(".body a", "revision")
         page.wait_for(".body .message", "rollback of revision")

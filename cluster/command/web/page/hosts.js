@@ -3,7 +3,7 @@ import {field, request} from "./api.js";
 import {element, tag} from "./dom.js";
 import {counted, duration, moment, number, sentence} from "./format.js";
 import {badge, buttonLink, card, command, form, keptParameter, link, pager, remedies, state, table} from "./parts.js";
-import {commandFor} from "./problems.js";
+import {authorshipOf, commandFor, endingOf} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
 // In the order in which hosts are listed. The totals show a rare state only if a host has it.
@@ -16,7 +16,7 @@ const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_D
 const ROLLOUT_BADGES = new Map([
     [ "confirmed", "applied" ], [ "no_hosts", "late" ], [ "undoing", "failed" ],
     [ "failed", "failed" ], [ "blocked", "failed" ], [ "paused", "late" ], [ "going_back", "late" ],
-    [ "ended", "absent" ]
+    [ "ended", "absent" ], [ "stopped", "late" ], [ "withdrawn", "late" ]
 ]);
 
 /**
@@ -94,10 +94,24 @@ function group(name, hosts) {
  * @param {Key} path
  */
 function resultItem(result, path) {
-  const {time, base, target, text} = result;
+  const {time, base, target, text} = result, ending = endingOf(result), authorship = authorshipOf(result);
   const change = base + 1 < target ? {from: String(base), to: String(target)} : {revision: String(target)};
-  return tag("li", link("diff", {...change, path}, badge(result.hasFailed ? "failed" : "applied", moment(time))),
-    tag("span.mono", text));
+  return tag("li", link("diff", {...change, path}, badge(ROLLOUT_BADGES.get(ending) || "applied", moment(time))),
+    tag("span.mono", text), authorship && tag("span", sentence(`${ending || "ended"}${authorship}`)));
+}
+
+/**
+ * @param {Rollout} rollout
+ * @param {boolean} hasTroubledHosts
+ */
+function verdictOf({state: name, lost, isAborted, results: [last]}, hasTroubledHosts) {
+  const ending = last && endingOf(last);
+  if (ending && (name === "confirmed" || name === "failed"))
+    return badge(ROLLOUT_BADGES.get(ending) || "failed", `last rollout ${ending}`);
+  if (name === "undoing" && isAborted)
+    return badge("late", "stopped, undoing");
+  const isDoubtful = name === "confirmed" && (hasTroubledHosts || lost > 0);
+  return badge(isDoubtful ? "absent" : ROLLOUT_BADGES.get(name) || "held", name.replace("_", " "));
 }
 
 /**
@@ -106,15 +120,11 @@ function resultItem(result, path) {
  * @param {Host[]} all
  */
 function rolloutCard(rollout, all) {
-  const {folder: path, state: name, policy, progress, results} = rollout;
+  const {folder: path, policy, progress, results} = rollout;
   const troubled = all.filter(host => (host.state === "failed" || host.state === "disconnected") &&
     (host.prefix.startsWith(path) || path.startsWith(host.prefix)));
-  const isDoubtful = name === "confirmed" && (troubled.length > 0 || rollout.lost > 0);
-  const verdict = name === "confirmed" && results.length > 0 && results[0].hasFailed
-    ? badge("failed", "last rollout failed")
-    : badge(isDoubtful ? "absent" : ROLLOUT_BADGES.get(name) || "held", name.replace("_", " "));
   return card(["Rollouts of ", link("history", {path}, decode(path) || "all keys")],
-    [verdict, stateBadges(troubled)],
+    [verdictOf(rollout, troubled.length > 0), stateBadges(troubled)],
     tag("div.body",
       tag("p.legend", policy || "no policy"),
       progress.split("\n").filter(Boolean).map(line => tag("p.mono", line)),

@@ -67,8 +67,8 @@ export const foldedCommands = (summary, commands) =>
   commands.length > 0 && tag("details.restore", tag("summary", summary), restoreCommands(commands));
 
 /** @param {number} revision */
-export const undoneNote = revision => tag("p.muted", "Its rollout has failed, and ",
-  link("diff", {revision: String(revision)}, `revision ${revision}`), " has undone it.");
+export const undoneNote = revision => tag("p.muted", "Its rollout was undone by ",
+  link("diff", {revision: String(revision)}, `revision ${revision}`), ".");
 
 /**
  * @param {Key} path

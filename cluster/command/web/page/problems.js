@@ -1,5 +1,5 @@
 // What is wrong with hosts and rollouts, and the command that helps. The guide monitoring.md has the same advice.
-import {counted} from "./format.js";
+import {counted, sentence} from "./format.js";
 import {address, decode} from "./route.js";
 
 const RECENT_FAILURE_MS = 3600000;
@@ -59,20 +59,44 @@ export function problemsOfHosts(status, hosts) {
 }
 
 /**
+ * Returns how an attempt has ended, or nothing if it was confirmed or promoted.
+ * @param {Result} result
+ */
+export const endingOf = ({isWithdrawn, aborted, hasFailed}) =>
+  isWithdrawn ? "withdrawn" : !hasFailed ? "" : aborted ? "stopped" : "failed";
+
+/**
+ * Returns " by root@a: REASON", as far as that is known.
+ * @param {Result} result
+ */
+export const authorshipOf = ({by, reason}) => (by ? ` by ${by.split("  ")[0]}` : "") + (reason ? `: ${reason}` : "");
+
+/**
+ * Returns the problem of an attempt that is being taken back, or that has recently ended unconfirmed.
+ * @param {Rollout} rollout
+ * @param {string} name
+ */
+function setbackOf({state, isUndoing, isAborted, progress, results: [last]}, name) {
+  const setback = (/** @type {string} */ verb, /** @type {string} */ advice) =>
+    [{text: sentence(`A rollout of ${name} ${verb}`), advice}];
+  const ending = last && endingOf(last), [current] = progress.split("\n");
+  if (isUndoing)
+    return setback(isAborted ? "was stopped" : "has failed", current);
+  if (ending && (state === "failed" || Date.now() - Number(last.time) < RECENT_FAILURE_MS))
+    return setback(ending === "failed" ? "has failed" : `was ${ending}${authorshipOf(last)}`,
+      state === "going_back" ? current : last.text);
+  return state === "going_back" ? setback("was stopped", current) : [];
+}
+
+/**
  * @param {Rollout[]} rollouts
  * @returns {Problem[]}
  */
-export const problemsOfRollouts = rollouts => rollouts.flatMap(({folder, state, progress, notes, results: [last]}) => {
-  const name = decode(folder) || "all keys", link = address("hosts", {});
-  const isRecent = last && last.hasFailed && Date.now() - Number(last.time) < RECENT_FAILURE_MS;
-  const advice = state === "undoing" || state === "going_back" ? progress.split("\n")[0]
-                 : state === "failed" || isRecent              ? last && last.text
-                                                               : "";
-  const verb = state === "going_back" ? "was stopped" : "has failed";
+export const problemsOfRollouts = rollouts => rollouts.flatMap(rollout => {
+  const name = decode(rollout.folder) || "all keys", link = address("hosts", {});
   return [
-      ...notes.filter(note => note.isProblem)
-          .map(({reason, isUrgent, remedies}) =>
-                   ({isUrgent, text : `Rollouts of ${name}: ${reason}.`, remedies, link})),
-      ...advice ? [ {isUrgent : false, text : `A rollout of ${name} ${verb}.`, advice, link} ] : [],
+    ...rollout.notes.filter(note => note.isProblem)
+      .map(({reason, isUrgent, remedies}) => ({isUrgent, text: `Rollouts of ${name}: ${reason}.`, remedies, link})),
+    ...setbackOf(rollout, name).map(setback => ({...setback, isUrgent: false, link})),
   ];
 });

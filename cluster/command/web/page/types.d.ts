@@ -88,7 +88,13 @@ interface Result {
   /** Hosts were sent the difference between these two revisions. */
   base: number;
   target: number;
+  /** It has failed, or was aborted. */
   hasFailed: boolean;
+  isWithdrawn: boolean;
+  aborted?: boolean;
+  /** Who has ended it, as Entry.author, and why. */
+  by?: string;
+  reason?: string;
   text: string;
 }
 
@@ -99,6 +105,10 @@ interface Rollout {
   /** Why changes wait or have failed. A problem needs an operator. */
   notes: {reason: string, isProblem: boolean, isUrgent: boolean, remedies: Remedy[]}[];
   state: string;
+  /** An attempt is being undone, and has no result yet. Its state may also be "going_back". */
+  isUndoing: boolean;
+  /** With isUndoing: an operator has asked for that. */
+  isAborted: boolean;
   /** Empty if it has ended. */
   policy: string;
   /** Whole lines. */
@@ -137,7 +147,7 @@ interface Entry {
   count: number;
   /** There are more than count. */
   isCut: boolean;
-  /** The revision with which a failed rollout has undone all of it. */
+  /** The revision with which a failed or aborted rollout has undone all of it. */
   undoneBy: number | null;
 }
 
