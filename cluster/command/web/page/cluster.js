@@ -5,7 +5,7 @@ import {bytes, clock, counted, duration, moment, number, sentence} from "./forma
 import {SAMPLED_MS, metric, samples} from "./metrics.js";
 import {badge, card, command, link, remedies, state, table, unknown} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
-import {problemsOfHosts, problemsOfRollouts} from "./problems.js";
+import {problemsOfHosts, problemsOfMembers, problemsOfRollouts} from "./problems.js";
 import {address, decode} from "./route.js";
 
 const HOSTS_EVERY_MS = 5000, REASONS_MAX = 3;
@@ -53,8 +53,11 @@ function problemItem(problem) {
     problem.command && command(problem.command), remedies(problem.remedies || []));
 }
 
-/** @param {Rollout} rollout */
-const rolloutLine = ({folder, state: name, progress}) => UNDER_WAY.has(name) && tag("p.rollout",
+/**
+ * A folder without a policy can be paused too, but has no rollout.
+ * @param {Rollout} rollout
+ */
+const rolloutLine = ({folder, state: name, policy, progress}) => policy && UNDER_WAY.has(name) && tag("p.rollout",
   tag("strong", `A rollout of ${decode(folder) || "all keys"} ${UNDER_WAY.get(name)}.`), " ",
   progress && `${sentence(progress.split("\n")[0])} `, link("hosts", {}, "Details"));
 
@@ -64,7 +67,7 @@ const rolloutLine = ({folder, state: name, progress}) => UNDER_WAY.has(name) && 
  * @param {Rollout[]} rollouts
  */
 function summary(status, hosts, rollouts) {
-  const problems = [...status.problems, ...problemsOfHosts(status, hosts), ...problemsOfRollouts(rollouts)];
+  const problems = [...problemsOfMembers(status), ...problemsOfHosts(status, hosts), ...problemsOfRollouts(rollouts)];
   const doubt = doubtAboutHosts(status);
   return tag("div.summary",
     tag("ul.problems", problems.map(problemItem)),

@@ -3,7 +3,7 @@ import {field, request} from "./api.js";
 import {element, tag} from "./dom.js";
 import {counted, duration, moment, number, sentence} from "./format.js";
 import {badge, buttonLink, card, command, form, keptParameter, link, pager, remedies, state, table} from "./parts.js";
-import {authorshipOf, commandFor, endingOf} from "./problems.js";
+import {authorshipOf, commandFor, describePause, endingOf} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
 // In the order in which hosts are listed. The totals show a rare state only if a host has it.
@@ -101,15 +101,18 @@ function resultItem(result, path) {
 }
 
 /**
+ * Returns the badge for the state, unless that of a pause replaces it.
  * @param {Rollout} rollout
  * @param {boolean} hasTroubledHosts
  */
-function verdictOf({state: name, lost, isAborted, results: [last]}, hasTroubledHosts) {
+function verdictOf({state: name, lost, isAborted, pauses, results: [last]}, hasTroubledHosts) {
   const ending = last && endingOf(last);
   if (ending && (name === "confirmed" || name === "failed"))
     return badge(ROLLOUT_BADGES.get(ending) || "failed", `last rollout ${ending}`);
   if (name === "undoing" && isAborted)
     return badge("late", "stopped, undoing");
+  if (pauses.length > 0 && (name === "confirmed" || name === "paused"))
+    return null;
   const isDoubtful = name === "confirmed" && (hasTroubledHosts || lost > 0);
   return badge(isDoubtful ? "absent" : ROLLOUT_BADGES.get(name) || "held", name.replace("_", " "));
 }
@@ -120,15 +123,18 @@ function verdictOf({state: name, lost, isAborted, results: [last]}, hasTroubledH
  * @param {Host[]} all
  */
 function rolloutCard(rollout, all) {
-  const {folder: path, policy, progress, results} = rollout;
+  const {folder: path, policy, progress, pauses, results} = rollout;
   const troubled = all.filter(host => (host.state === "failed" || host.state === "disconnected") &&
     (host.prefix.startsWith(path) || path.startsWith(host.prefix)));
   return card(["Rollouts of ", link("history", {path}, decode(path) || "all keys")],
-    [verdictOf(rollout, troubled.length > 0), stateBadges(troubled)],
+    [pauses.length > 0 && badge("late", "paused"), verdictOf(rollout, troubled.length > 0), stateBadges(troubled)],
     tag("div.body",
       tag("p.legend", policy || "no policy"),
       progress.split("\n").filter(Boolean).map(line => tag("p.mono", line)),
-      rollout.notes.map(note => [tag("p", tag("strong", sentence(note.reason))), remedies(note.remedies)]),
+      rollout.notes.map(note => [
+        (note.code === "paused" ? pauses.map(describePause) : [sentence(note.reason)])
+          .map(text => tag("p", tag("strong", text))),
+        remedies(note.remedies)]),
       tag("ul.reasons", results.slice(0, RESULTS_MAX).map(result => resultItem(result, path)))));
 }
 

@@ -10,6 +10,7 @@ import {history} from "./history.js";
 import {hosts} from "./hosts.js";
 import {sample} from "./metrics.js";
 import {badge, buttonLink, state, unknown} from "./parts.js";
+import {problemsOfMembers} from "./problems.js";
 import {address, currentRoute, encode} from "./route.js";
 
 const POLL_MS = 1500, STATUS_VALID_MS = 6000, NOTICE_MS = 2000, SCROLL_PAUSE_MS = 200;
@@ -44,7 +45,7 @@ function showDoubt(label) {
 
 /** @param {Status} status */
 function showStatus(status) {
-  const {problems} = status, self = status.members.find(member => member.isSelf);
+  const problems = problemsOfMembers(status), self = status.members.find(member => member.isSelf);
   const hasQuorum = field(status, "quorum");
   heardAt = Date.now();
   clearTimeout(doubtTimer);

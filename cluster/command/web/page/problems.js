@@ -1,5 +1,5 @@
-// What is wrong with hosts and rollouts, and the command that helps. The guide monitoring.md has the same advice.
-import {counted, sentence} from "./format.js";
+// The problems of hosts, rollouts and pauses, and the command that helps. The guide monitoring.md has the same advice.
+import {counted, moment, sentence} from "./format.js";
 import {address, decode} from "./route.js";
 
 const RECENT_FAILURE_MS = 3600000;
@@ -9,6 +9,18 @@ const RECENT_FAILURE_MS = 3600000;
  * @param {string} words
  */
 export const commandFor = (status, words) => `concordfs ${words} --data${status.dataWord}`;
+
+/** @param {Pause} pause */
+export const describePause = ({folder, author, since, reason}) =>
+  sentence(`Paused: ${decode(folder) || "all keys"} by ${author} since ${moment(since)}: ${reason}`);
+
+/**
+ * @param {Status} status
+ * @returns {Problem[]}
+ */
+export const problemsOfMembers = ({problems, pauses}) => [...problems, ...pauses.map(pause =>
+  ({isUrgent: false, text: `${describePause(pause)} Pipelines cannot change it until "concordfs rollout resume".`,
+    link: address("hosts", {})}))];
 
 /**
  * @param {Status} status

@@ -40,12 +40,20 @@ interface Member {
   heardMs: number | null;
 }
 
+interface Pause {
+  folder: Key;
+  author: string;
+  since: number | null;
+  reason: string;
+}
+
 interface Status {
   /** Those of "concordfs status"; a name may be repeated. */
   fields: [string, string | number | boolean | null][];
   members: Member[];
-  /** Those of "concordfs status", without hosts and rollouts. Urgent ones are first. */
+  /** Those of "concordfs status", without hosts, rollouts and pauses. Urgent ones are first. */
   problems: Problem[];
+  pauses: Pause[];
   /** The data folder for a shell, after a space. */
   dataWord: string;
   metrics: string;
@@ -103,7 +111,9 @@ interface Rollout {
   /** The number of lost hosts. */
   lost: number;
   /** Why changes wait or have failed. A problem needs an operator. */
-  notes: {reason: string, isProblem: boolean, isUrgent: boolean, remedies: Remedy[]}[];
+  notes: {code: string, reason: string, isProblem: boolean, isUrgent: boolean, remedies: Remedy[]}[];
+  /** Those at, above or below the folder. */
+  pauses: Pause[];
   state: string;
   /** An attempt is being undone, and has no result yet. Its state may also be "going_back". */
   isUndoing: boolean;
