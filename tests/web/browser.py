@@ -71,6 +71,8 @@ class Browser:
         self.session: dict[str, str] = {}
         self.errors: list[str] = []  # errors and output of the console, and opened dialogs
         self.requests: list[str] = []  # every URL that the page has requested
+        self.load_count = 0
+        self.disturbance = ""  # the script of the last call of disturb
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)
         for domain in ("Runtime", "Log", "Page", "Network"):
@@ -98,6 +100,8 @@ class Browser:
     def note(self, event: str, details: Any) -> None:
         if event == "Network.requestWillBeSent":
             self.requests.append(details["request"]["url"])
+        elif event == "Page.loadEventFired":
+            self.load_count += 1
         elif event == "Log.entryAdded" and details["entry"]["level"] in ("error", "warning"):
             self.errors.append(details["entry"]["text"])
         elif event.endswith(("exceptionThrown", "consoleAPICalled", "javascriptDialogOpening")):
@@ -139,7 +143,18 @@ class Browser:
 
     def disturb(self, **faults: str) -> None:
         """Lets the named requests "hang", "delay", "lose" their connection or "fail", and no others."""
-        self.evaluate(f"{DISTURBER}; faults = {json.dumps(faults)}")
+        self.disturbance = f"{DISTURBER}; faults = {json.dumps(faults)}"
+        self.evaluate(self.disturbance)
+
+    def reload(self) -> None:
+        """Loads the page anew. Its requests stay disturbed, from the first one on."""
+        script = self.call("Page.addScriptToEvaluateOnNewDocument", source=self.disturbance)
+        count = self.load_count
+        self.call("Page.reload")
+        while self.load_count == count:
+            message = self.receive()
+            self.note(message.get("method", ""), message.get("params"))
+        self.call("Page.removeScriptToEvaluateOnNewDocument", **script)
 
     def activate(self, selector: str, text: str) -> None:
         """Focuses the element, and presses Enter."""

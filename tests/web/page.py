@@ -80,9 +80,9 @@ class Test:
         return self.get(f"{urlsplit(self.address).path}api/{request}")[1]
 
     def reopen(self, view: str) -> Browser:
-        """Leaves the view first, so that it shows nothing from earlier responses."""
-        self.open("nowhere").wait_for(".state", "no such view")
-        return self.open(view)
+        """Loads the page anew, so that it shows nothing from earlier responses."""
+        self.open(view).reload()
+        return self.browser
 
     def await_state(self, name: str, state: str) -> None:
         def has_state() -> bool:

@@ -1,7 +1,7 @@
 # web: the command web, and its page
 WEB_PAGE = cluster/command/web/page/index.html cluster/command/web/page/style.css cluster/command/web/page/icon.svg \
 	cluster/command/web/page/api.js cluster/command/web/page/cluster.js cluster/command/web/page/diff.js cluster/command/web/page/dom.js cluster/command/web/page/files.js \
-	cluster/command/web/page/format.js cluster/command/web/page/history.js cluster/command/web/page/hosts.js cluster/command/web/page/main.js cluster/command/web/page/metrics.js \
+	cluster/command/web/page/format.js cluster/command/web/page/health.js cluster/command/web/page/history.js cluster/command/web/page/hosts.js cluster/command/web/page/main.js cluster/command/web/page/metrics.js \
 	cluster/command/web/page/parts.js cluster/command/web/page/plot.js cluster/command/web/page/problems.js cluster/command/web/page/route.js
 libcluster_a_SOURCES += \
 	cluster/command/web/api.h cluster/command/web/api_jansson.c cluster/command/web/call_jansson.c cluster/command/web/call_jansson.h cluster/command/web/cluster_jansson.c \

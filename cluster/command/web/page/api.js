@@ -3,8 +3,8 @@ import {encode, queryOf} from "./route.js";
 
 /** After so long, a request is given up. */
 export const PATIENCE_MS = 20000;
-// How long a view waits for a request in the background, and how long a response counts once the next one is due.
-const BRIEF_WAIT_MS = 700, OVERDUE_MS = 7000;
+// How long a view waits for a request in the background, and how long its response counts.
+const BRIEF_WAIT_MS = 700, VALID_MS = 12000;
 
 /** Its kind is one of the server's, or "lost" if that cannot be reached, or "refused". */
 export class ApiError extends Error {
@@ -55,48 +55,52 @@ export async function request(name, params, context) {
  * @template {keyof Responses} Name
  */
 export class Latest {
-  /**
-   * @param {Name} name
-   * @param {number} everyMs
-   */
-  constructor(name, everyMs) {
+  /** @param {Name} name */
+  constructor(name) {
     this.name = name;
-    this.everyMs = everyMs;
     /** It stays after an error, because a warning holds until a response withdraws it. */
     this.response = /** @type {Responses[Name] | null} */ (null);
+    /** When the response arrived. */
+    this.time = 0;
+    /** The response knows all changes up to this one. */
+    this.revision = 0;
     /** Of the last request, or empty. */
     this.error = "";
-    this.dueAt = 0;
     this.running = /** @type {AbortController | null} */ (null);
+    this.briefly = /** @type {Promise<unknown>} */ (Promise.resolve());
   }
 
   clear() {
     if (this.running)
       this.running.abort();
-    Object.assign(this, {response: null, error: "", dueAt: 0, running: null});
+    Object.assign(this, {response: null, time: 0, revision: 0, error: "", running: null});
   }
 
-  isCurrent() {
-    return !this.error && Date.now() < this.dueAt + OVERDUE_MS;
+  /** @param {number} revision the one that the response must know */
+  isCurrent(revision = 0) {
+    return !this.error && this.revision >= revision && Date.now() < this.time + VALID_MS;
   }
 
   /**
-   * Starts a request if one is due and none runs, and waits for it briefly.
+   * Starts a request if the response is not current or older than ageMs, and none runs. Waits for it briefly.
    * @param {Params} params
+   * @param {number} ageMs
+   * @param {number} revision one that the member already has
    */
-  async refresh(params) {
-    if (this.running || Date.now() < this.dueAt)
-      return;
+  refresh(params, ageMs, revision = 0) {
+    if (this.running || (this.isCurrent(revision) && Date.now() < this.time + ageMs))
+      return this.briefly;
     const own = this.running = new AbortController(), timer = setTimeout(() => own.abort(), PATIENCE_MS);
     const done = request(this.name, params, own).then(
-      response => ({response, error: "", dueAt: Date.now() + this.everyMs}),
+      response => ({response, time: Date.now(), revision, error: ""}),
       error => ({error: own.signal.aborted ? "There was no response in time." : error.message}),
     ).then(outcome => {
       clearTimeout(timer);
       if (this.running === own)
         Object.assign(this, outcome, {running: null});
     });
-    await Promise.race([done, new Promise(resolve => setTimeout(resolve, BRIEF_WAIT_MS))]);
+    this.briefly = Promise.race([done, new Promise(resolve => setTimeout(resolve, BRIEF_WAIT_MS))]);
+    return this.briefly;
   }
 }
 

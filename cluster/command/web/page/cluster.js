@@ -2,36 +2,20 @@
 import {Latest, field} from "./api.js";
 import {element, tag} from "./dom.js";
 import {bytes, clock, counted, duration, moment, number, sentence} from "./format.js";
+import {healthOf, isFleetCurrent, refreshFleet} from "./health.js";
 import {SAMPLED_MS, metric, samples} from "./metrics.js";
 import {badge, card, command, link, remedies, state, table, unknown} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
-import {problemsOfHosts, problemsOfMembers, problemsOfRollouts} from "./problems.js";
 import {address, decode} from "./route.js";
 
-const HOSTS_EVERY_MS = 5000, REASONS_MAX = 3;
+const REASONS_MAX = 3;
 // The states of a rollout that is under way. The others are final, or problems.js names them.
 const UNDER_WAY = new Map([["pending", "is about to begin"], ["running", "is running"], ["baking", "is running"],
   ["no_hosts", "waits for hosts"], ["untested", "waits for hosts"], ["blocked", "is blocked"],
   ["paused", "is paused"]]);
 const SPANS = [{name: "hour", stepS: 60}, {name: "day", stepS: 1440}, {name: "month", stepS: 43200}];
 
-// The problems of the status must appear even if these fail, or take seconds, as "hosts" does while a member is silent.
-const fleet = new Latest("hosts", HOSTS_EVERY_MS), saved = new Latest("activity", 0);
-
-/**
- * Returns why hosts may have problems that the view does not show, or nothing.
- * @param {Status} status
- */
-function doubtAboutHosts(status) {
-  if (!field(status, "quorum"))
-    return "The hosts are not known without a quorum.";
-  if (fleet.error)
-    return `The hosts are not known. ${sentence(fleet.error)}`;
-  if (!fleet.response || !fleet.isCurrent())
-    return "The hosts are not known yet. The member has not listed them.";
-  const silent = fleet.response.silent.split("\n").filter(Boolean);
-  return silent.length > 0 && `Some hosts may not be known. ${silent.map(sentence).join(" ")}`;
-}
+const saved = new Latest("activity");
 
 /**
  * Emphasizes the first sentence, because further ones give advice.
@@ -61,14 +45,8 @@ const rolloutLine = ({folder, state: name, policy, progress}) => policy && UNDER
   tag("strong", `A rollout of ${decode(folder) || "all keys"} ${UNDER_WAY.get(name)}.`), " ",
   progress && `${sentence(progress.split("\n")[0])} `, link("hosts", {}, "Details"));
 
-/**
- * @param {Status} status
- * @param {Host[]} hosts
- * @param {Rollout[]} rollouts
- */
-function summary(status, hosts, rollouts) {
-  const problems = [...problemsOfMembers(status), ...problemsOfHosts(status, hosts), ...problemsOfRollouts(rollouts)];
-  const doubt = doubtAboutHosts(status);
+/** @param {ReturnType<healthOf>} health */
+function summary({problems, doubt, rollouts}) {
   return tag("div.summary",
     tag("ul.problems", problems.map(problemItem)),
     doubt ? unknown(headline(doubt))
@@ -193,20 +171,18 @@ function latency() {
 /** @type {View} */
 export const cluster = {
   title: "Cluster",
-  everyMs: 0,
+  isLive: true,
   controls() {
-    fleet.clear();
     saved.clear();
     return tag("h1", "Cluster");
   },
   async content(context) {
     const {status, params} = context, span = SPANS.find(({name}) => name === params.span) || SPANS[0];
-    await Promise.all([field(status, "quorum") ? fleet.refresh({}) : fleet.clear(),
-      saved.refresh({step: String(span.stepS)})]);
-    const {hosts, rollouts} = fleet.response || {hosts: [], rollouts: []};
+    await Promise.all([refreshFleet(status), saved.refresh({step: String(span.stepS)}, 0)]);
+    const health = healthOf(status);
     return [
-      summary(status, hosts, rollouts),
-      figures(status, fleet.isCurrent() ? hosts : []),
+      summary(health),
+      figures(status, isFleetCurrent(status) ? health.hosts : []),
       tag("div.columns", members(status), space(status),
         saved.response && saved.isCurrent() ? saves(saved.response, span)
           : card("Saves", null, state("The saves are not known", saved.error && sentence(saved.error))),

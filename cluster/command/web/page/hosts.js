@@ -1,8 +1,11 @@
 // The view "Hosts": where each client mount stands with the last change of its prefix.
-import {field, request} from "./api.js";
+import {field} from "./api.js";
 import {element, tag} from "./dom.js";
 import {counted, duration, moment, number, sentence} from "./format.js";
-import {badge, buttonLink, card, command, form, keptParameter, link, pager, remedies, state, table} from "./parts.js";
+import {fleet, isFleetCurrent, refreshFleet} from "./health.js";
+import {
+  badge, buttonLink, card, command, form, keptParameter, link, loading, outdated, pager, remedies, state, table,
+} from "./parts.js";
 import {authorshipOf, commandFor, describePause, endingOf} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
@@ -11,6 +14,7 @@ const STATES = ["failed", "locked-out", "late", "absent", "disconnected", "stopp
 // It is counted and filtered like a state, but a host has it in addition to its state.
 const WARNED = "warned";
 const RARE_STATES = ["locked-out", "disconnected", "stopped", "held", WARNED];
+const LIST_AGE_MS = 2000;
 const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
 // The state of a rollout borrows the colour of a host's state. Those that are missing here look like "held".
 const ROLLOUT_BADGES = new Map([
@@ -176,29 +180,33 @@ const matches = (text, filter) => text.toLowerCase().includes(decode(filter).toL
 /** @type {View} */
 export const hosts = {
   title: "Hosts",
-  everyMs: 2000,
+  isLive: true,
   controls: params => [tag("h1", "Hosts"),
     form("hosts", params, [["find", "Name or message", "all hosts"], ["group", "Group", "all groups"]], "Filter",
       keptParameter("state", params), (params.find || params.group) && buttonLink("hosts", {}, "Clear"))],
-  async content(context) {
-    const {params, status} = context;
+  async content({params, status}) {
     if (!field(status, "quorum"))
       return state("The hosts are unknown without a quorum", "They keep their copies meanwhile.",
         buttonLink("cluster", {}, "See what is missing"));
-    const response = await request("hosts", {}, context);
+    await refreshFleet(status, LIST_AGE_MS);
+    const {response, error, time} = fleet;
+    if (!response)
+      return error ? state("The member could not answer", sentence(error)) : loading();
+    const age = !isFleetCurrent(status) && outdated(time, error || "The member has not listed the hosts again yet.");
     response.hosts.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
     const rollouts =
         response.rollouts
             .filter(({policy, results, notes}) => policy || results.length || notes.length)
             .map(rollout => rolloutCard(rollout, response.hosts));
     if (!response.hosts.length)
-      return [rollouts, state("There are no hosts yet",
+      return [age, rollouts, state("There are no hosts yet",
         "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",
         command(commandFor(status, "host invite web --prefix /app/ --uses 100")))];
     const chosen = response.hosts.filter(host =>
       matches(host.group, params.group) && matches([host.name, ...messagesOf(host)].join("\n"), params.find));
     const groups = groupBy(chosen, host => host.group);
     return [
+      age,
       tag("ul.problems", response.silent.split("\n").filter(Boolean).map(line => tag("li", tag("p", line)))),
       totals(chosen, params),
       rollouts,

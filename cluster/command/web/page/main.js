@@ -5,12 +5,12 @@ import {cluster} from "./cluster.js";
 import {diff} from "./diff.js";
 import {element, show, tag} from "./dom.js";
 import {files} from "./files.js";
-import {clock, sentence} from "./format.js";
+import {clock, counted, sentence} from "./format.js";
+import {healthOf, refreshFleet} from "./health.js";
 import {history} from "./history.js";
 import {hosts} from "./hosts.js";
 import {sample} from "./metrics.js";
-import {badge, buttonLink, state, unknown} from "./parts.js";
-import {problemsOfMembers} from "./problems.js";
+import {badge, buttonLink, loading, outdated, state, unknown} from "./parts.js";
 import {address, currentRoute, encode} from "./route.js";
 
 const POLL_MS = 1500, STATUS_VALID_MS = 6000, NOTICE_MS = 2000, SCROLL_PAUSE_MS = 200;
@@ -29,7 +29,15 @@ const main = /** @type {HTMLElement} */ (document.querySelector("main"));
 let view = cluster, params = /** @type {Params} */ ({}), revealed = /** @type {Key[]} */ ([]);
 let round = new AbortController(), timer = 0, doubtTimer = 0, scrollTimer = 0, heardAt = 0, shownHash = "";
 /** What the content was made from; null: it is not there yet. */
-let loaded = /** @type {{revision: unknown, time: number} | null} */ (null);
+let loaded = /** @type {{revision: unknown} | null} */ (null);
+/** When the content was last known to be right; 0: there is none, or only an error. */
+let confirmedAt = 0;
+
+/** @param {Content[]} content */
+function replaceHealthy(...content) {
+  for (const verdict of main.querySelectorAll(".healthy"))
+    verdict.replaceWith(unknown(content));
+}
 
 /**
  * Withdraws what the last status has said about health: after an error, or if no other has followed it in time.
@@ -39,23 +47,43 @@ function showDoubt(label) {
   clearTimeout(doubtTimer);
   main.classList.add("stale");
   show("state", badge("absent", label));
-  for (const verdict of main.querySelectorAll(".healthy"))
-    verdict.replaceWith(unknown(tag("strong", "The state is not known."), ` Last update: ${clock(heardAt)}.`));
+  replaceHealthy(tag("strong", "The state is not known."), ` Last update: ${clock(heardAt)}.`);
 }
 
-/** @param {Status} status */
-function showStatus(status) {
-  const problems = problemsOfMembers(status), self = status.members.find(member => member.isSelf);
-  const hasQuorum = field(status, "quorum");
+/**
+ * Returns the badge of the header, or nothing if all is well.
+ * @param {Status} status
+ */
+function warningOf(status) {
+  const {hosts, problems, doubt} = healthOf(status), failed = hosts.filter(host => host.state === "failed").length;
+  if (!field(status, "quorum"))
+    return badge("failed", "no quorum");
+  if (problems.some(problem => problem.isUrgent))
+    return badge("failed", "needs attention");
+  if (failed)
+    return badge("failed", `${counted(failed, "host")} failed`);
+  return problems.length ? badge("late", "needs attention") : doubt && badge("absent", "hosts unknown");
+}
+
+/**
+ * @param {Status} status
+ * @param {AbortSignal} signal
+ */
+async function showStatus(status, signal) {
   heardAt = Date.now();
   clearTimeout(doubtTimer);
   doubtTimer = setTimeout(() => showDoubt("waiting"), STATUS_VALID_MS);
-  show("state", [tag("span.muted.wide", `${self ? self.name : ""} · revision ${field(status, "revision")}`),
-    element("a", {href: "#/cluster"}, !hasQuorum ? badge("failed", "no quorum")
-      : problems.length ? badge(problems[0].isUrgent ? "failed" : "late", "needs attention")
-        : badge("applied", "members healthy"))]);
-  show("banner", !hasQuorum && tag("p", tag("strong", "No quorum."),
+  show("banner", !field(status, "quorum") && tag("p", tag("strong", "No quorum."),
     " Nothing can be saved. The page shows the state of this member, which may be out of date."));
+  await refreshFleet(status);
+  if (signal.aborted)
+    return;
+  const self = status.members.find(member => member.isSelf), warning = warningOf(status);
+  show("state", [tag("span.muted.wide", `${self ? self.name : ""} · revision ${field(status, "revision")}`),
+    element("a", {href: "#/cluster"}, warning || badge("applied", "healthy"))]);
+  // The view may still be waiting for another response.
+  if (warning)
+    replaceHealthy(tag("strong", "The state is being updated."));
 }
 
 /** @param {ApiError} error */
@@ -92,26 +120,33 @@ function restorePosition() {
  */
 async function load(status, signal) {
   const revision = ["revision", "compacted", "erased"].map(name => field(status, name)).join(" ");
-  // A view with everyMs is reloaded at that interval, and any other when the history has changed.
-  if (loaded && (view.everyMs === undefined ? loaded.revision === revision : Date.now() < loaded.time + view.everyMs))
+  // A view is reloaded when the history has changed, or if it is live, at each poll.
+  if (loaded && loaded.revision === revision && !view.isLive) {
+    confirmedAt = confirmedAt && Date.now();
     return;
-  let content, isFinal = true;
+  }
+  let content, failure = null;
   try {
     content = await view.content({params, status, revealed, signal});
   } catch (error) {
     if (!(error instanceof ApiError) || error.kind === "lost")
       throw error;
-    isFinal = ERROR_TITLES.has(error.kind);
+    failure = error;
     content = state(ERROR_TITLES.get(error.kind) || "The member could not answer", sentence(error.message),
       error.kind === "missing" && buttonLink("history", {path: params.path}, "Look for it in the history"));
   }
   if (signal.aborted)
     return;
-  show("content", content);
+  const isFinal = !failure || ERROR_TITLES.has(failure.kind), keepsContent = !isFinal && confirmedAt > 0;
+  show("age", failure && keepsContent && outdated(confirmedAt, failure.message));
+  if (!keepsContent) {
+    show("content", content);
+    confirmedAt = failure ? 0 : Date.now();
+  }
   if (!loaded)
     restorePosition();
   // After an error that may pass, no revision is stored, so the next poll tries again.
-  loaded = {revision: isFinal && revision, time: Date.now()};
+  loaded = {revision: isFinal && revision};
 }
 
 async function poll() {
@@ -123,8 +158,9 @@ async function poll() {
   try {
     const status = await request("status", {}, {signal});
     sample(status);
-    showStatus(status);
-    await load(status, signal);
+    // Both have ended before an error is shown, so that the header does not replace it.
+    const header = showStatus(status, signal);
+    await load(status, signal).finally(() => header);
     if (!signal.aborted)
       main.classList.remove("stale");
   } catch (error) {
@@ -143,13 +179,14 @@ async function poll() {
 function navigate() {
   const route = currentRoute(), focused = document.activeElement, hadFocus = main.contains(focused);
   view = VIEWS.get(route.name) || UNKNOWN;
-  [params, revealed, loaded, shownHash] = [route.params, [], null, location.hash];
+  [params, revealed, loaded, confirmedAt, shownHash] = [route.params, [], null, 0, location.hash];
   document.title = `${view.title} · concordfs`;
   for (const tab of document.querySelectorAll("header nav a"))
     tab.setAttribute("aria-current", tab.textContent === view.title ? "page" : "false");
   show("controls", view.controls(params));
   document.querySelectorAll("form").forEach(form => form.reset());
-  show("content", element("div.state.loading", {role: "status"}, "Loading…"));
+  show("age", null);
+  show("content", loading());
   if (hadFocus && !main.contains(focused))
     main.focus({preventScroll: true});
   poll();
@@ -196,7 +233,7 @@ addEventListener("click", ({target}) => {
   } else if (action === "reveal") {
     revealed.push(key);
     /** @type {HTMLElement} */ (/** @type {Element} */ (target).closest(".card")).focus({preventScroll: true});
-    loaded = {revision: null, time: 0};
+    loaded = {revision: null};
     poll();
   }
 });

@@ -1,6 +1,6 @@
 // Elements that several views use. main.js handles their data-action and their forms.
 import {element, identified, tag} from "./dom.js";
-import {sentence} from "./format.js";
+import {clock, sentence} from "./format.js";
 import {address, decode} from "./route.js";
 
 /**
@@ -39,11 +39,21 @@ export const card = (title, aside, ...content) =>
  */
 export const state = (title, ...content) => tag("div.state", tag("h2", title), content.map(item => tag("div", item)));
 
+export const loading = () => element("div.state.loading", {role: "status"}, "Loading…");
+
 /**
  * Takes the place of "Healthy" while the page cannot tell.
  * @param {Content[]} content
  */
 export const unknown = (...content) => tag("p.unknown", content);
+
+/**
+ * Marks content that could not be updated.
+ * @param {number} time of that content
+ * @param {string} cause
+ */
+export const outdated = (time, cause) =>
+  tag("p.outdated", tag("strong", `This is from ${clock(time)}, and may be out of date.`), ` ${sentence(cause)}`);
 
 /**
  * A shell command, with a button that copies it.

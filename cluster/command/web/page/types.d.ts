@@ -18,8 +18,8 @@ interface Context {
 
 interface View {
   title: string;
-  /** How often it is loaded. Without this, whenever the revision changes. */
-  everyMs?: number;
+  /** It is loaded at each poll, and not only when the revision changes. */
+  isLive?: boolean;
   controls(params: Params): Content;
   content(context: Context): Promise<Content>;
 }
