@@ -8,6 +8,7 @@ EXTRA_DIST += $(SCRIPT_TESTS)
 # all ran at once.
 BUSY_TESTS = \
 	tests/mount/99-web.sh \
+	tests/mount/99-web-statements.sh \
 	tests/script/rollout-nginx \
 	tests/script/recovery \
 	tests/mount/56-limits.sh \
