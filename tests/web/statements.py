@@ -160,6 +160,20 @@ def calls_an_abort_stopped(scene: Scene) -> None:
 
 
 @case
+def names_who_has_ended_a_pause(scene: Scene) -> None:
+    """/app/ has a policy, and /other/ has none."""
+    (scene.root / "other").mkdir()
+    scene.run("rollout", "set", "/app")
+    for folder in ("/app", "/other"):
+        scene.run("rollout", "pause", folder, "-m", "an incident")
+        scene.run("rollout", "resume", folder, "-m", HTML)
+    page = scene.open("hosts")
+    for folder in ("/app/", "/other/"):
+        page.wait_for(".card", f"Rollouts of {folder}", "resumed by root@", HTML, "paused by root@", ": an incident")
+    assert len(page.texts(".actions li")) == 4 and not page.texts("main img, main script")
+
+
+@case
 def shows_pauses_in_local_time(scene: Scene) -> None:
     """/app/ has a policy, but no change waits. /other/ has no policy."""
     (scene.root / "other").mkdir()

@@ -78,6 +78,17 @@ static bool has_failed(const struct rollout_view *view, kv_time now)
            has_failed_recently;
 }
 
+/* For a folder of which has_failed is true. */
+static const char *describe_failure(const struct rollout_record *record)
+{
+    const struct rollout_result *last = &record->results[0];
+    if (record->state == ROLLOUT_UNDOING)
+        return record->ending.kind == ROLLOUT_ACTION_ABORT ? "was stopped" : "has failed";
+    return last->outcome == ROLLOUT_WITHDRAWN          ? "was withdrawn"
+           : last->action.kind == ROLLOUT_ACTION_ABORT ? "was stopped"
+                                                       : "has failed";
+}
+
 static void add_rollout(struct summary *summary, const struct survey *survey,
                         const struct rollout_view *view)
 {
@@ -88,7 +99,8 @@ static void add_rollout(struct summary *summary, const struct survey *survey,
     if (phase != ROLLOUT_PHASE_CONFIRMED && view->record.state != ROLLOUT_ENDED)
         summary_add_fact(summary, "Rollout", "%s: %s", folder, rollout_phase_name(phase));
     if (has_failed(view, survey->polled))
-        summary_add_problem(summary, SEVERITY_WARNING, "A rollout of %s has failed.", folder);
+        summary_add_problem(summary, SEVERITY_WARNING, "A rollout of %s %s.", folder,
+                            describe_failure(&view->record));
     advice_read(survey->client, NULL, view, survey, &advice);
     for (size_t i = 0; i < advice.count; i++)
         if (advice.notes[i].level >= ADVICE_BLOCKING)

@@ -127,7 +127,7 @@ function verdictOf({state: name, lost, isAborted, pauses, results: [last]}, hasT
  * @param {Host[]} all
  */
 function rolloutCard(rollout, all) {
-  const {folder: path, policy, progress, pauses, results} = rollout;
+  const {folder: path, policy, progress, pauses, results, actions} = rollout;
   const troubled = all.filter(host => (host.state === "failed" || host.state === "disconnected") &&
     (host.prefix.startsWith(path) || path.startsWith(host.prefix)));
   return card(["Rollouts of ", link("history", {path}, decode(path) || "all keys")],
@@ -139,7 +139,10 @@ function rolloutCard(rollout, all) {
         (note.code === "paused" ? pauses.map(describePause) : [sentence(note.reason)])
           .map(text => tag("p", tag("strong", text))),
         remedies(note.remedies)]),
-      tag("ul.reasons", results.slice(0, RESULTS_MAX).map(result => resultItem(result, path)))));
+      tag("ul.reasons", results.slice(0, RESULTS_MAX).map(result => resultItem(result, path))),
+      actions.length > 0 && tag("ul.reasons.actions", actions.map(({time, folder, text}) =>
+        tag("li", tag("span.muted", moment(time)),
+          tag("span.mono", folder === path ? text : `${decode(folder) || "all keys"} ${text}`))))));
 }
 
 /**
@@ -196,7 +199,7 @@ export const hosts = {
     response.hosts.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
     const rollouts =
         response.rollouts
-            .filter(({policy, results, notes}) => policy || results.length || notes.length)
+            .filter(({policy, results, notes, actions}) => policy || results.length || notes.length || actions.length)
             .map(rollout => rolloutCard(rollout, response.hosts));
     if (!response.hosts.length)
       return [age, rollouts, state("There are no hosts yet",

@@ -114,6 +114,8 @@ interface Rollout {
   notes: {code: string, reason: string, isProblem: boolean, isUrgent: boolean, remedies: Remedy[]}[];
   /** Those at, above or below the folder. */
   pauses: Pause[];
+  /** What people have done to it or to such folders, newest first. */
+  actions: {time: number, folder: Key, text: string}[];
   state: string;
   /** An attempt is being undone, and has no result yet. Its state may also be "going_back". */
   isUndoing: boolean;
