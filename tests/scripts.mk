@@ -300,6 +300,7 @@ SHORT_TESTS = \
 	tests/script/rollout-actions \
 	tests/script/rollout-restart \
 	tests/script/rollout-wave-commands \
+	tests/script/rollout-way-back \
 	tests/script/socket \
 	tests/script/sync-command \
 	tests/script/sync-dry-run \

@@ -54,6 +54,7 @@ struct survey_host {
      * (cluster/fleet/standing.h). */
     struct presence presence;
     enum standing standing;
+    enum way_back_place way_back;
     /* These are set by the caller. */
     bool is_ignored;
     kv_rev later_revision; /* a change that it has in addition, or that supersedes the wanted one */
@@ -110,7 +111,7 @@ kv_time survey_last_seen(const struct survey *survey, const struct survey_host *
 /* Returns a change of the host's prefix after the survey's revision that was part of the state with
  * which the host has succeeded; 0 if there is none, or history does not tell. */
 kv_rev survey_find_later_change(struct survey *survey, const struct survey_host *host);
-/* Sorts the hosts by standing, and then by name. */
+/* Sorts the hosts by standing, then those on a way back first, and then by name. */
 void survey_sort(struct survey *survey);
 
 #endif

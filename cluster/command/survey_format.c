@@ -46,17 +46,38 @@ bool survey_has_stopped(const struct survey_host *host)
     return host->presence.stop != FLEET_STOP_NONE && !host->presence.is_one_shot;
 }
 
-/* The success of a disconnected host may be outdated, and a stopped mount shows no files. */
+const char *survey_place_name(enum way_back_place place)
+{
+    CHECK(place != WAY_BACK_NONE);
+    return place == WAY_BACK_GOING ? "going-back" : "keeps-change";
+}
+
+/* The other standings name trouble, which the place must not hide. A host is applied on a way back
+ * if the folder still has the stopped change. */
+static bool is_named_by_place(const struct survey_host *host)
+{
+    return host->way_back && host->presence.is_connected &&
+           (host->standing == STANDING_HELD || host->standing == STANDING_APPLIED);
+}
+
+/* A stopped mount shows no files. */
+const char *survey_listed_state_of(const struct survey_host *host)
+{
+    if (host->standing == STANDING_APPLIED && survey_has_stopped(host))
+        return "stopped";
+    return is_named_by_place(host) ? survey_place_name(host->way_back)
+                                   : standing_name(host->standing);
+}
+
+/* The success of a disconnected host may be outdated. */
 const char *survey_state_of(const struct survey *survey, const struct survey_host *host)
 {
     if (host->is_locked_out)
         return "locked-out";
-    if (host->standing == STANDING_APPLIED && survey_has_stopped(host))
-        return "stopped";
     bool is_disconnected =
         !host->member_id && roster_view_is_disconnected(&survey->view, &host->presence);
     return host->standing == STANDING_APPLIED && is_disconnected ? "disconnected"
-                                                                 : standing_name(host->standing);
+                                                                 : survey_listed_state_of(host);
 }
 
 const char *survey_address_of(const struct survey_host *host)
@@ -77,7 +98,7 @@ void survey_format_id(const struct survey_host *host, char ret[MEMBER_KEY_TEXT_S
         member_key_format(&host->record.id, ret);
 }
 
-void survey_format_reason(const struct survey_host *host, struct buf *ret)
+static void format_cause(const struct survey_host *host, struct buf *ret)
 {
     if (host->is_locked_out) {
         buf_append_format(ret, LOCKOUT_PROBLEM);
@@ -117,6 +138,18 @@ void survey_format_reason(const struct survey_host *host, struct buf *ret)
     } else if (presence_has_change(&host->presence, &host->prefix->judged.wanted)) {
         buf_append_format(ret, "the command has not run yet");
     }
+}
+
+void survey_format_reason(const struct survey_host *host, struct buf *ret)
+{
+    size_t start = ret->size;
+    format_cause(host, ret);
+    if (!host->way_back || is_named_by_place(host))
+        return;
+    buf_append_format(ret, "%s%s", ret->size > start ? "; " : "",
+                      !host->presence.is_connected       ? "it had not gone back when last seen"
+                      : host->way_back == WAY_BACK_GOING ? "it is going back"
+                                                         : "it still has the stopped change");
 }
 
 void survey_format_silent_members(const struct survey *survey, struct buf *ret)

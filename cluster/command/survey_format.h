@@ -19,7 +19,11 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
 void survey_format_age(int64_t seconds, struct buf *ret);
 /* Returns true if the host has stopped cleanly. One that runs with --once is not meant to stay. */
 bool survey_has_stopped(const struct survey_host *host);
-/* Returns the name of the host's standing, or "stopped", "disconnected" or "locked-out". */
+/* Returns "keeps-change" or "going-back". place is not NONE. */
+const char *survey_place_name(enum way_back_place place);
+/* Returns the STATE of "host list": the name of the host's standing or place, or "stopped". */
+const char *survey_listed_state_of(const struct survey_host *host);
+/* Returns the same, or "disconnected" or "locked-out". */
 const char *survey_state_of(const struct survey *survey, const struct survey_host *host);
 /* Returns the address of the host's last connection, or "". */
 const char *survey_address_of(const struct survey_host *host);

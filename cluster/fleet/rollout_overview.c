@@ -143,3 +143,33 @@ const struct rollout_view *rollout_overview_holder(const struct rollout_overview
     }
     return NULL;
 }
+
+/* The report tells which files the host has. The list only tells whether it may return yet: it has
+ * hosts that the change has not reached, and a wave lacks those that were released at once. A
+ * credential for a subfolder cannot read the list, and then finds no host that has the target. */
+static enum way_back_place place_in(const struct rollout_view *view, uint64_t number,
+                                    const struct host_report *report, bool is_connected)
+{
+    kv_rev target = view->admitted.target;
+    if (report->returned_to) {
+        bool has_result =
+            report->hook.outcome == HOOK_NONE || report->hook.last >= report->revision;
+        return report->revision > target && !has_result ? WAY_BACK_GOING : WAY_BACK_NONE;
+    }
+    if (report->revision <= view->record.base || report->revision > target)
+        return WAY_BACK_NONE;
+    return is_connected && !rollout_admitted_find(&view->admitted, number) ? WAY_BACK_GOING
+                                                                           : WAY_BACK_KEEPS_CHANGE;
+}
+
+enum way_back_place rollout_overview_place(const struct rollout_overview *overview, struct bytes id,
+                                           struct bytes prefix, const struct host_report *report,
+                                           bool is_connected)
+{
+    for (size_t i = 0; i < overview->count && id.size >= sizeof(uint64_t); i++) {
+        const struct rollout_view *view = &overview->views[i];
+        if (rollout_is_going_back(&view->record) && rollout_overlaps(view->folder, prefix))
+            return place_in(view, rollout_host_number(id), report, is_connected);
+    }
+    return WAY_BACK_NONE;
+}

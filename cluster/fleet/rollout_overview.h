@@ -3,6 +3,7 @@
 #define CLUSTER_FLEET_ROLLOUT_OVERVIEW_H
 
 #include "proto/rollout_actions.h"
+#include "proto/host_report.h"
 #include "proto/rollout_pause.h"
 
 /* One folder. */
@@ -62,5 +63,19 @@ kv_rev rollout_overview_expected(const struct rollout_overview *overview, struct
 const struct rollout_view *rollout_overview_holder(const struct rollout_overview *overview,
                                                    struct bytes id, struct bytes prefix,
                                                    kv_rev revision);
+
+/* Where a host is on a way back (rollout_way_back). */
+enum way_back_place {
+    WAY_BACK_NONE,         /* it has never shown the stopped change, or is back */
+    WAY_BACK_KEEPS_CHANGE, /* its wave has not come, or cannot reach it */
+    WAY_BACK_GOING,        /* it is released, and its hooks have no result for the return yet */
+    WAY_BACK_PLACE_COUNT
+};
+
+/* Returns the place of the host with this id and prefix. report is its last one, and is about the
+ * files of this cluster. */
+enum way_back_place rollout_overview_place(const struct rollout_overview *overview, struct bytes id,
+                                           struct bytes prefix, const struct host_report *report,
+                                           bool is_connected);
 
 #endif

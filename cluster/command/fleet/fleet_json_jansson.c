@@ -61,6 +61,9 @@ static json_t *warnings_of(const struct survey_host *host)
 
 static json_t *host_of(const struct survey *survey, const struct survey_host *host)
 {
+    static const char *const places[] = {[WAY_BACK_NONE] = "",
+                                         [WAY_BACK_KEEPS_CHANGE] = "keeps_change",
+                                         [WAY_BACK_GOING] = "going_back"};
     const struct presence *presence = &host->presence;
     struct survey_lag lag = survey_lag_of(survey, host);
     kv_time seen = survey_last_seen(survey, host);
@@ -86,7 +89,8 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
     const char *problem = host->is_locked_out ? LOCKOUT_PROBLEM : presence_problem(presence);
     pack_add(json, "{so so}", "problem", escaped_or_null(problem), "later_revision",
              number_or_null(host->later_revision));
-    pack_add(json, "{so}", "warnings", warnings_of(host));
+    pack_add(json, "{so so}", "warnings", warnings_of(host), "way_back",
+             text_or_null(places[host->way_back]));
     if (host->is_locked_out)
         pack_add(json, "{sb}", "locked_out", true);
     return json;
@@ -312,6 +316,18 @@ static json_t *staged_of(const struct staged_change *change, const struct rollou
                 fleet_json_advice(advice));
 }
 
+static json_t *way_back_hosts_of(const struct host_wait *wait)
+{
+    json_t *hosts = json_array();
+    for (size_t i = 0; i < wait->survey->host_count; i++) {
+        struct survey_host host = wait->survey->hosts[i];
+        host.is_ignored = false; /* in this survey, it only marks a copied failure */
+        if (host.way_back)
+            pack_element(hosts, host_of(wait->survey, &host));
+    }
+    return hosts;
+}
+
 json_t *fleet_json_wait(const struct host_wait *wait)
 {
     const struct wait_result *result = &wait->result;
@@ -330,5 +346,7 @@ json_t *fleet_json_wait(const struct host_wait *wait)
     pack_add(json, "{so s[] so}", "hosts", hosts, "silent_members", "rollouts", rollouts);
     pack_add(json, "{so* so*}", "rollback", fleet_json_concerned(result->rollback), "other_hosts",
              fleet_json_concerned(result->hosts));
+    if (result->outcome == VERDICT_LATE)
+        pack_add(json, "{so}", "way_back_hosts", way_back_hosts_of(wait));
     return json;
 }

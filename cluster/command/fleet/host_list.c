@@ -82,8 +82,7 @@ static void format_row(const struct survey *survey, const struct survey_host *ho
     survey_format_name(host->record.name, &row[NAME]);
     buf_append_format(&row[ID], "%.*s", ID_DIGITS, id);
     survey_format_name(host->record.group, &row[GROUP]);
-    bool shows_stop = strcmp(survey_state_of(survey, host), "stopped") == 0;
-    buf_append_format(&row[STATE], "%s", shows_stop ? "stopped" : standing_name(host->standing));
+    buf_append_format(&row[STATE], "%s", survey_listed_state_of(host));
     format_lag(survey, host, &row[LAG]);
     format_seen(survey, host, &row[SEEN]);
     if (host->presence.entry)
@@ -94,7 +93,7 @@ static void format_row(const struct survey *survey, const struct survey_host *ho
     survey_format_reason(host, &row[NOTE]);
     if (!row[NOTE].size && roster_view_is_disconnected(&survey->view, &host->presence))
         buf_append_format(&row[NOTE], "disconnected");
-    if (!row[NOTE].size && !shows_stop && survey_has_stopped(host))
+    if (!row[NOTE].size && host->standing != STANDING_APPLIED && survey_has_stopped(host))
         buf_append_format(&row[NOTE], "stopped");
 }
 
@@ -107,7 +106,7 @@ static const char *color_of(const struct survey *survey, const struct survey_hos
 {
     if (host->standing == STANDING_FAILED || host->is_locked_out)
         return COLOR_RED;
-    if (host->standing == STANDING_HELD)
+    if (host->standing == STANDING_HELD && !host->way_back)
         return COLOR_CYAN;
     return strcmp(survey_state_of(survey, host), "applied") == 0 ? COLOR_GREEN : COLOR_YELLOW;
 }

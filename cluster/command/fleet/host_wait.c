@@ -145,7 +145,7 @@ static enum err_code poll_hosts(struct host_wait *wait, void *subject, struct ro
     if (survey_is_complete(survey))
         ret->state = survey->verdict.is_decided ? ROUND_DECIDED : ROUND_WAITING;
     ret->has_progress = follows_waves(wait, survey) || survey->verdict.awaits_bake;
-    wait_format_summary(&survey->verdict.counts, &ret->line);
+    wait_format_summary(survey, &ret->line);
     return ERR_OK;
 }
 

@@ -10,15 +10,21 @@
 #define REASONS_MAX 5 /* lines for each standing */
 #define NAMES_MAX 10  /* on each line */
 
-void wait_format_summary(const struct verdict_counts *counts, struct buf *ret)
+void wait_format_summary(const struct survey *survey, struct buf *ret)
 {
+    const struct verdict_counts *counts = &survey->verdict.counts;
+    size_t held[WAY_BACK_PLACE_COUNT] = {0};
+    for (size_t i = 0; i < survey->host_count; i++)
+        held[survey->hosts[i].way_back] += survey->hosts[i].standing == STANDING_HELD;
     const struct {
         size_t count;
         const char *name;
     } rest[] = {{counts->by_standing[STANDING_FAILED], "failed"},
                 {counts->by_standing[STANDING_SUPERSEDED], "superseded"},
                 {counts->by_standing[STANDING_LATE], "late"},
-                {counts->by_standing[STANDING_HELD], "held by a rollout"},
+                {held[WAY_BACK_KEEPS_CHANGE], "still with the stopped change"},
+                {held[WAY_BACK_GOING], "going back"},
+                {held[WAY_BACK_NONE], "held by a rollout"},
                 {counts->by_standing[STANDING_ABSENT], "absent"},
                 {counts->ignored, "offline and ignored"}};
     const char *separator = ";";
@@ -50,9 +56,9 @@ static void line_add(struct line *line, const struct survey_host *host)
     survey_format_name(host->record.name, &line->names);
 }
 
-static void line_finish(struct line *line, enum standing standing, struct buf *ret)
+static void line_finish(struct line *line, const char *state, struct buf *ret)
 {
-    buf_append_format(ret, "%s: ", standing_name(standing));
+    buf_append_format(ret, "%s: ", state);
     buf_append(ret, buf_bytes(&line->names));
     if (line->count > NAMES_MAX)
         buf_append_format(ret, " and %zu more", line->count - NAMES_MAX);
@@ -72,6 +78,7 @@ static void format_standing(const struct survey *survey, enum standing standing,
     for (size_t i = 0; i < survey->host_count; i++) {
         const struct survey_host *host = &survey->hosts[i];
         if (host->standing != standing || host->is_ignored ||
+            (standing == STANDING_HELD && host->way_back) ||
             (standing == STANDING_APPLIED && !host->later_revision))
             continue;
         buf_clear(&reason);
@@ -86,12 +93,27 @@ static void format_standing(const struct survey *survey, enum standing standing,
         line_add(line, host);
     }
     for (size_t i = 0; i < ARRAY_COUNT(lines) && lines[i].count; i++)
-        line_finish(&lines[i], standing, ret);
+        line_finish(&lines[i], standing_name(standing), ret);
     buf_release(&reason);
+}
+
+/* Names the hosts that are on a way back from a change of folder, which is empty for all. */
+static void format_way_back(const struct survey *survey, struct bytes folder, struct buf *ret)
+{
+    struct line lines[WAY_BACK_PLACE_COUNT] = {0};
+    for (size_t i = 0; i < survey->host_count; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        if (host->way_back && rollout_overlaps(folder, host->prefix->key))
+            line_add(&lines[host->way_back], host);
+    }
+    for (enum way_back_place place = 0; place < WAY_BACK_PLACE_COUNT; place++)
+        if (lines[place].count)
+            line_finish(&lines[place], survey_place_name(place), ret);
 }
 
 void wait_format_details(const struct survey *survey, struct buf *ret)
 {
+    format_way_back(survey, BYTES_EMPTY, ret);
     for (enum standing standing = 0; standing < STANDING_COUNT; standing++)
         format_standing(survey, standing, ret);
     survey_format_silent_members(survey, ret);
@@ -154,6 +176,7 @@ void wait_format_staged(const struct host_wait *wait, const struct staged_change
         wait_format_progress(change, ret);
         end_line(wait, change, ret);
         rollout_format_hosts(&change->view.record.progress, ret);
+        format_way_back(wait->survey, change->view.folder, ret);
     } else if (change->state == STAGED_UNTESTED) {
         rollout_format_untested(&change->result, ret);
         end_line(wait, change, ret);

@@ -5,7 +5,7 @@
 #include "cluster/command/fleet/host_wait.h"
 
 /* Appends "applied on 997 of 1000 hosts; 2 failed, 1 late", without a line end. */
-void wait_format_summary(const struct verdict_counts *counts, struct buf *ret);
+void wait_format_summary(const struct survey *survey, struct buf *ret);
 /* Appends a bounded number of lines that name silent members, and hosts that are not applied or
  * only with a later state. */
 void wait_format_details(const struct survey *survey, struct buf *ret);

@@ -42,7 +42,7 @@ static void print_hosts(const struct host_wait *wait, const struct survey *surve
         return;
     if (words)
         buf_append_format(&text, "revision %" PRId64 ": %s", survey->options.revision, words);
-    wait_format_summary(&survey->verdict.counts, &text);
+    wait_format_summary(survey, &text);
     if (survey == wait->result.rollback)
         wait_format_folder(wait, wait->result.undone, &text);
     buf_append_u8(&text, '\n');

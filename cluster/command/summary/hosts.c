@@ -14,6 +14,8 @@ static const struct state {
 } states[] = {
     {"applied", NULL},
     {"held", NULL},
+    {"keeps-change", NULL},
+    {"going-back", NULL},
     {"stopped", NULL},
     {"failed", "A change has failed on"},
     {"late", "The last change is overdue on"},
