@@ -301,6 +301,7 @@ SHORT_TESTS = \
 	tests/script/rollout-restart \
 	tests/script/rollout-wave-commands \
 	tests/script/rollout-way-back \
+	tests/script/hosts-stopped \
 	tests/script/socket \
 	tests/script/sync-command \
 	tests/script/sync-dry-run \

@@ -50,6 +50,7 @@ struct survey_host {
     kv_rev written; /* the last change of its record */
     kv_time written_time;
     bool is_locked_out; /* see survey_add_locked_out */
+    bool may_reconnect; /* it is absent, but presence_is_in_doubt; see survey_prepare_list */
     /* Each poll sets these: the latest report of the host, and how far it is with the change
      * (cluster/fleet/standing.h). */
     struct presence presence;
@@ -100,13 +101,14 @@ enum err_code survey_complete(struct survey *survey, struct err *err) MUST_USE;
 /* Adds the hosts that are locked out (cluster/fleet/lockout.h), as absent ones. Call it after the
  * last poll and the last use of view.hosts. */
 enum err_code survey_add_locked_out(struct survey *survey, struct err *err) MUST_USE;
-/* For lists of the hosts' condition: a host that a rollout holds back counts as failed if its hooks
- * fail with the files that it has. Call it after the last poll. */
-void survey_mark_failing(struct survey *survey);
+/* Adapts the standings to a list of the hosts' condition, and sets may_reconnect. A host that a
+ * rollout holds back counts as failed if its hooks fail with the files that it has. One whose last
+ * report is lost is judged by the stop in its record. Call it after the last poll. */
+void survey_prepare_list(struct survey *survey);
 /* Returns true once each member has responded since the survey began, or counts as silent. */
 bool survey_is_complete(const struct survey *survey);
 /* Returns when the host was last seen; 0: never. After members have restarted, that is only known
- * to a day. */
+ * to a day, unless it has stopped cleanly. */
 kv_time survey_last_seen(const struct survey *survey, const struct survey_host *host);
 /* Returns a change of the host's prefix after the survey's revision that was part of the state with
  * which the host has succeeded; 0 if there is none, or history does not tell. */

@@ -13,6 +13,7 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
     const struct survey_prefix *prefix = host->prefix;
     const struct report_entry *entry = host->presence.entry;
     struct survey_lag lag = {.is_known =
+                                 host->standing == STANDING_APPLIED ||
                                  presence_has_change(&host->presence, &prefix->judged.wanted)};
     if (lag.is_known || !entry || entry->report.cluster_id != survey->view.cluster_id)
         return lag;
@@ -65,6 +66,8 @@ const char *survey_listed_state_of(const struct survey_host *host)
 {
     if (host->standing == STANDING_APPLIED && survey_has_stopped(host))
         return "stopped";
+    if (host->may_reconnect)
+        return "reconnecting";
     return is_named_by_place(host) ? survey_place_name(host->way_back)
                                    : standing_name(host->standing);
 }
@@ -114,6 +117,10 @@ static void format_cause(const struct survey_host *host, struct buf *ret)
     if (host->standing == STANDING_ABSENT && host->presence.has_left) {
         buf_append_format(ret, "it %s, and is not awaited",
                           host->presence.is_one_shot ? "runs with --once" : "has stopped");
+        return;
+    }
+    if (host->may_reconnect) {
+        buf_append_format(ret, "a member has just started or failed");
         return;
     }
     if (!host->presence.entry)

@@ -21,7 +21,7 @@ void survey_format_age(int64_t seconds, struct buf *ret);
 bool survey_has_stopped(const struct survey_host *host);
 /* Returns "keeps-change" or "going-back". place is not NONE. */
 const char *survey_place_name(enum way_back_place place);
-/* Returns the STATE of "host list": the name of the host's standing or place, or "stopped". */
+/* Returns the STATE of "host list": the name of the host's standing or place, "stopped" or "reconnecting". */
 const char *survey_listed_state_of(const struct survey_host *host);
 /* Returns the same, or "disconnected" or "locked-out". */
 const char *survey_state_of(const struct survey *survey, const struct survey_host *host);

@@ -30,13 +30,29 @@ static void on_written(struct enrolment *write, enum err_code code)
     departures->options->wake(departures->options->context);
 }
 
-static enum fleet_stop find_stop(struct enrolment *write)
+/* Returns the newest revision that the host has applied, or 0. */
+static kv_rev find_applied(const struct presence *presence)
+{
+    const struct host_report *report = &presence->entry->report;
+    kv_rev newest = report->through > report->revision ? report->through : report->revision;
+    struct wanted_change change = {.cluster_id = report->cluster_id,
+                                   .revision = report->returned_to ? report->returned_to : newest};
+    return standing_of(presence, &change) == STANDING_APPLIED ? change.revision : 0;
+}
+
+static enum fleet_stop find_stop(struct enrolment *write, struct fleet_last_run *ret_run)
 {
     struct departures *departures = container_of(write, struct departures, write);
     struct report_page members;
     const struct report_table *table = reports_survey(departures->options->reports, &members);
     struct roster_view view = {.members = &members, .now_ms = now_ms(departures)};
-    return roster_view_host(&view, table, &write->host).presence.stop;
+    struct presence presence = roster_view_host(&view, table, &write->host).presence;
+    kv_time now = clock_wall_ns(departures->options->clock);
+    if (presence.entry)
+        *ret_run = (struct fleet_last_run){.ended = roster_view_last_seen(&view, &presence, 0, now),
+                                           .cluster_id = presence.entry->report.cluster_id,
+                                           .applied = find_applied(&presence)};
+    return presence.stop;
 }
 
 static void forget(struct departures *departures, struct departure *departure)

@@ -1,5 +1,5 @@
-/* Stores in a host's record that it has stopped cleanly, because members lose their reports when
- * they restart. The host's next admission clears that (enrolment.h).
+/* Stores in a host's record that it has stopped cleanly, when, and with which files, because members
+ * lose their reports when they restart. The host's next admission clears that (enrolment.h).
  *
  * Invariants
  *   - A member stores at most one stop of a host in DEPARTURES_PAUSE_MS, so that a host which

@@ -394,12 +394,15 @@ static void withdraw(struct enrolment *enrolment)
 static void store_stop(struct enrolment *enrolment)
 {
     struct fleet_host *host = &enrolment->host;
-    enum fleet_stop stop = enrolment->is_known ? enrolment->find_stop(enrolment) : FLEET_STOP_NONE;
+    struct fleet_last_run run = {0};
+    enum fleet_stop stop =
+        enrolment->is_known ? enrolment->find_stop(enrolment, &run) : FLEET_STOP_NONE;
     if (stop == FLEET_STOP_NONE || stop == host->stop) {
         enrolment->done(enrolment, ERR_OK);
         return;
     }
     host->stop = stop;
+    host->last_run = run;
     put_host(enrolment, on_committed);
 }
 

@@ -31,8 +31,8 @@ struct enrolment {
     /* Returns true if a host is connected to any member. A withdrawal does not need it. */
     bool (*is_connected)(struct enrolment *enrolment, const struct member_key *id);
     /* If set, nothing is admitted: the record is read into host, and gets the stop that this
-     * returns. That needs only kv, id and done. */
-    enum fleet_stop (*find_stop)(struct enrolment *enrolment);
+     * returns, with ret_run. That needs only kv, id and done. */
+    enum fleet_stop (*find_stop)(struct enrolment *enrolment, struct fleet_last_run *ret_run);
     /* Runs once, later. DENIED: the cluster refuses the host. Otherwise the errors of the kv. */
     void (*done)(struct enrolment *enrolment, enum err_code code);
 

@@ -66,6 +66,14 @@ enum fleet_stop {
     FLEET_STOP_GOODBYE, /* as CLEAN; only releases up to 1.2 store it */
 };
 
+/* What the last report of a host that has stopped cleanly has told. It is only displayed. Members
+ * up to 2.0 store zeros. */
+struct fleet_last_run {
+    kv_time ended;
+    uint64_t cluster_id;
+    kv_rev applied; /* the host has applied all changes of its prefix up to this one; or 0 */
+};
+
 /* What a host says that it is. These numbers are sent and stored. */
 enum fleet_kind {
     FLEET_KIND_UNKNOWN, /* the host, or the member that wrote its record, is of 0.7 or older */
@@ -95,10 +103,11 @@ struct fleet_host {
     uint64_t invitation;
     uint64_t rights; /* beyond reading its prefix; none is defined */
     kv_time enrolled;
-    kv_time seen;         /* it was connected then; renewed once a day */
-    bool is_ephemeral;    /* as its invitation */
-    bool is_one_shot;     /* as in the report with which it last connected */
-    enum fleet_stop stop; /* how its last run has ended; stored by departures.h */
+    kv_time seen;                   /* it was connected then; renewed once a day */
+    bool is_ephemeral;              /* as its invitation */
+    bool is_one_shot;               /* as in the report with which it last connected */
+    enum fleet_stop stop;           /* how its last run has ended; stored by departures.h */
+    struct fleet_last_run last_run; /* is stored only with a stop */
     struct fleet_role role;
 };
 

@@ -81,6 +81,11 @@ void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
     message.is_ephemeral = host->is_ephemeral;
     message.is_one_shot = host->is_one_shot;
     message.stop = host->stop;
+    if (host->stop) {
+        message.stop_time = host->last_run.ended;
+        message.stop_cluster_id = host->last_run.cluster_id;
+        message.stop_applied = host->last_run.applied;
+    }
     message.kind = host->role.kind;
     message.source = flat_text(host->role.source);
     flat_encode(&message.base, ret);
@@ -104,6 +109,9 @@ bool fleet_host_decode_below(const char *prefix, const struct kv_item *item, str
                                .is_one_shot = message.is_one_shot};
     if (message.stop <= FLEET_STOP_GOODBYE)
         ret->stop = (enum fleet_stop)message.stop;
+    if (ret->stop)
+        ret->last_run = (struct fleet_last_run){message.stop_time, message.stop_cluster_id,
+                                                message.stop_applied};
     return is_valid && ret->enrolled >= 0 && ret->seen >= 0 && feed_prefix_is_valid(ret->prefix) &&
            fleet_name_copy(message_bytes(message.name), ret->name) &&
            fleet_name_copy(message_bytes(message.group), ret->group) &&

@@ -195,7 +195,7 @@ int host_list(struct client *client, const struct host_list_options *options)
     if (!code) {
         if (options->invitation)
             keep_invited(survey, options->invitation);
-        survey_mark_failing(survey);
+        survey_prepare_list(survey);
         survey_sort(survey);
         print_hosts(survey, options);
     }

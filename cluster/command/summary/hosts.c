@@ -17,6 +17,7 @@ static const struct state {
     {"keeps-change", NULL},
     {"going-back", NULL},
     {"stopped", NULL},
+    {"reconnecting", NULL},
     {"failed", "A change has failed on"},
     {"late", "The last change is overdue on"},
     {"disconnected", "There is no connection to"},
@@ -122,7 +123,7 @@ void summary_read_hosts(struct summary *summary, struct client *client)
     if (!code)
         code = survey_complete(survey, &err);
     if (!code) {
-        survey_mark_failing(survey);
+        survey_prepare_list(survey);
         add_hosts(summary, survey);
         for (size_t i = 0; i < survey->rollouts.count; i++)
             add_rollout(summary, survey, &survey->rollouts.views[i]);
