@@ -302,6 +302,7 @@ SHORT_TESTS = \
 	tests/script/rollout-wave-commands \
 	tests/script/rollout-way-back \
 	tests/script/hosts-stopped \
+	tests/script/sync-full-disk \
 	tests/script/socket \
 	tests/script/sync-command \
 	tests/script/sync-dry-run \

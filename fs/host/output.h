@@ -35,6 +35,7 @@ struct output_position {
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
     struct host_warnings warnings;
+    struct hook_status failure; /* HOOK_FAILED: it is reported like a failed test of these files */
 };
 
 /* Embedded in its implementation. */

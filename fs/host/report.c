@@ -158,8 +158,10 @@ void report_update(struct host *host)
     struct host_output *output = host->options.output;
     if (self->is_settling)
         return;
-    const struct gate_state gate = host_gate_state(host);
+    struct gate_state gate = host_gate_state(host);
     const struct output_position position = locate(host, &gate);
+    if (gate.test_failure.outcome != HOOK_FAILED && position.failure.outcome == HOOK_FAILED)
+        gate.test_failure = position.failure;
     bool is_new_revision =
         self->built.revision != position.revision || self->built.cluster_id != position.cluster_id;
     if (!is_new_revision && !has_new_status(self, &gate, &position))

@@ -127,6 +127,8 @@ char *client_status_sync_warning(const struct engine_state *state)
 {
     if (!state->installed.revision || state->problem)
         return NULL;
+    if (state->full_disk.code)
+        return mem_xstrdup(state->full_disk.text);
     if (state->files.unreadable[0])
         return mem_xstrdup(state->files.unreadable);
     if (state->files.absent_path)

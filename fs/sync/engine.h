@@ -19,6 +19,8 @@
  *       back: after engine_leave, with is_once, and once a disk has been full. The directory then
  *       has the confirmed tree, for which space was reserved. After a start, this lasts until the
  *       source confirms shown or the trial ends.
+ *   E9  A full disk stays a failure until a write succeeds, even if the directory is as it should
+ *       be. Otherwise each rollout would take the host for healthy, and fail on it.
  *
  * Its files are in DATA/sync, apart from those of fs/hook. Loop thread only; it does not block.
  */
@@ -118,6 +120,7 @@ struct engine_state {
     const struct err *problem; /* why the directory is not as it should be, or NULL */
     bool is_withheld;          /* the directory has the confirmed revision instead of a newer one */
     kv_rev overflowed;         /* the revision that is withheld because of a full disk, or 0 */
+    struct err full_disk;      /* NO_SPACE: the directory could take no change (E9) */
     struct installer_status files;
     char exposure[EXPOSURE_TEXT_SIZE];    /* exposure.warning */
     char lockout[INSTALLER_WARNING_SIZE]; /* lockouts.warning */

@@ -137,6 +137,12 @@ static void update_edited(struct engine *engine)
     buf_release(&paths);
 }
 
+static void repeat_after_pause(struct engine *engine)
+{
+    engine->inspect_ms = now_ms(engine) + engine->pause_ms;
+    engine->pause_ms = backoff_next(PAUSE_MIN_MS, PAUSE_MAX_MS, engine->pause_ms);
+}
+
 static void end_following(struct engine *engine)
 {
     struct err why;
@@ -148,7 +154,11 @@ static void end_following(struct engine *engine)
         engine->state.is_withheld = engine->trial.was_withholding;
         engine->is_current = !engine->state.is_withheld;
         engine->problem = (struct err){0};
-        engine->pause_ms = PAUSE_MIN_MS;
+        engine->state.full_disk = engine->disk.full;
+        if (engine->state.full_disk.code)
+            repeat_after_pause(engine);
+        else
+            engine->pause_ms = PAUSE_MIN_MS;
         engine->state.output_changed = engine->state.is_withheld
                                            ? engine->task.position.revision
                                            : engine->disk.accepted.output_changed;
@@ -164,8 +174,7 @@ static void end_following(struct engine *engine)
     if (strcmp(why.text, engine->problem.text) != 0)
         say(engine, LOG_LEVEL_ERROR, why.text);
     engine->problem = why;
-    engine->inspect_ms = now_ms(engine) + engine->pause_ms;
-    engine->pause_ms = backoff_next(PAUSE_MIN_MS, PAUSE_MAX_MS, engine->pause_ms);
+    repeat_after_pause(engine);
 }
 
 static void end_tidying(struct engine *engine)
@@ -252,6 +261,7 @@ static void begin_following(struct engine *engine)
     engine->task.inspects = !is_change || engine->trial.is_withheld || !engine->disk.is_complete ||
                             engine->options.render;
     engine->task.leaves_garbage = is_change;
+    engine->disk.pass.is_routine = !is_change || !engine->state.installed.revision;
     engine->is_current &= !is_change;
     if (engine->task.inspects)
         engine->inspect_ms = now_ms(engine) + ENGINE_INSPECT_MS;
@@ -406,7 +416,7 @@ bool engine_has_left(const struct engine *engine)
 
 bool engine_retry(struct engine *engine)
 {
-    if (!engine->problem.code)
+    if (!engine->problem.code && !engine->state.full_disk.code)
         return false;
     engine->inspect_ms = 0;
     wake(engine);
