@@ -10,10 +10,12 @@ import {authorshipOf, commandFor, describePause, endingOf} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
 // In the order in which hosts are listed. The totals show a rare state only if a host has it.
-const STATES = ["failed", "locked-out", "late", "absent", "disconnected", "stopped", "held", "applied"];
+const STATES = ["failed", "locked-out", "keeps-change", "going-back", "late", "absent", "disconnected", "reconnecting",
+  "stopped", "held", "applied"];
 // It is counted and filtered like a state, but a host has it in addition to its state.
 const WARNED = "warned";
-const RARE_STATES = ["locked-out", "disconnected", "stopped", "held", WARNED];
+const RARE_STATES = ["locked-out", "keeps-change", "going-back", "disconnected", "reconnecting", "stopped", "held",
+  WARNED];
 const LIST_AGE_MS = 2000;
 const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
 // The state of a rollout borrows the colour of a host's state. Those that are missing here look like "held".

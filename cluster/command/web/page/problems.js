@@ -37,6 +37,7 @@ export function problemsOfHosts(status, hosts) {
   const late = hosts.filter(host => host.state === "late" && !host.problem);
   const absent = hosts.filter(host => host.state === "absent").length;
   const disconnected = hosts.filter(host => host.state === "disconnected").length;
+  const reconnecting = hosts.filter(host => host.state === "reconnecting").length;
   const lockedOut = hosts.filter(host => host.state === "locked-out").length;
   const warning = hosts.filter(host => host.warnings.length).length;
   return [
@@ -65,6 +66,8 @@ export function problemsOfHosts(status, hosts) {
       count: disconnected, link: address("hosts", {state: "disconnected"}),
       advice: "Run \"concordfs status\" there for the cause. If one is gone for good, give its name or id:",
       command: commandFor(status, "host forget NAME")},
+    {isUrgent: false, count: reconnecting, link: address("hosts", {state: "reconnecting"}),
+      text: `${counted(reconnecting, "host")} may be reconnecting, because a member has just started or failed.`},
     {isUrgent: false, text: `${counted(warning, "host")} ${warning === 1 ? "has" : "have"} warnings.`, count: warning,
       link: address("hosts", {find: "warning:"})},
   ].filter(problem => problem.count);
