@@ -31,7 +31,7 @@ etcd-import: all
 	@KEYS='$(IMPORT_KEYS)' $(isolated) $(srcdir)/tests/etcd/import || test $$? = 77
 
 # Tests of concordfs web.
-EXTRA_DIST += tests/web/browser.py tests/web/page.py tests/web/scene.py tests/web/statements.py
+EXTRA_DIST += tests/web/browser.py tests/web/host_states.py tests/web/page.py tests/web/scene.py tests/web/statements.py
 
 FUZZ += tests/fuzz/fuzz_web
 tests_fuzz_fuzz_web_SOURCES = tests/fuzz/fuzz_web.c cluster/command/web/request.c $(FUZZ_MAIN)

@@ -303,6 +303,7 @@ SHORT_TESTS = \
 	tests/script/rollout-way-back \
 	tests/script/hosts-stopped \
 	tests/script/sync-full-disk \
+	tests/script/web-host-states \
 	tests/script/socket \
 	tests/script/sync-command \
 	tests/script/sync-dry-run \
