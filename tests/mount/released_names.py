@@ -91,6 +91,7 @@ JSON_PLACES: dict[str, list[str]] = {
     "fleet_json_jansson.c fleet_json_advice": NOTES,
     "fleet_json_jansson.c fleet_json_hosts": ["host list "],
     "fleet_json_jansson.c fleet_json_pause": ["rollout pause."],
+    "fleet_json_jansson.c fleet_json_actions": ["rollout actions[]."],
     "fleet_json_jansson.c fleet_json_rollout": ["rollout "],
     "fleet_json_jansson.c fleet_json_wait": ["wait "],
     "fleet_json_jansson.c host_of": HOSTS,
