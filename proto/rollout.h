@@ -151,6 +151,7 @@ enum rollout_action_kind {
     ROLLOUT_ACTION_ABORT,
     ROLLOUT_ACTION_RETRY,
     ROLLOUT_ACTION_RESTART,
+    ROLLOUT_ACTION_HURRY, /* an abort of a rollout that has ended already, and is being taken back */
 };
 
 /* A command that a person has given (rollout_actions.h). It is only displayed, so it needs no level:

@@ -15,7 +15,8 @@ static const struct {
              [ROLLOUT_ACTION_ABORT] = {"abort", "aborted"},
              [ROLLOUT_ACTION_RETRY] = {"retry", "retried"},
              /* Only the leader knows whether it has an effect. */
-             [ROLLOUT_ACTION_RESTART] = {"restart", "restart requested"}};
+             [ROLLOUT_ACTION_RESTART] = {"restart", "restart requested"},
+             [ROLLOUT_ACTION_HURRY] = {"hurry", "undo hurried"}};
 
 void rollout_action_encode(const struct rollout_action *action, struct buf *ret)
 {

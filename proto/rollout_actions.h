@@ -25,7 +25,7 @@
 void rollout_action_encode(const struct rollout_action *action, struct buf *ret);
 /* Returns zeros if from is empty or malformed. */
 struct rollout_action rollout_action_decode(struct bytes from);
-/* Returns the name of the command, such as "abort". kind is not NONE. */
+/* Returns a name such as "abort". kind is not NONE. */
 const char *rollout_action_name(enum rollout_action_kind kind);
 /* Appends "aborted by USER@HOST: REASON", as far as these are known. */
 void rollout_action_format(const struct rollout_action *action, struct buf *ret);

@@ -261,7 +261,6 @@ static void begin_following(struct engine *engine)
     engine->task.inspects = !is_change || engine->trial.is_withheld || !engine->disk.is_complete ||
                             engine->options.render;
     engine->task.leaves_garbage = is_change;
-    engine->disk.pass.is_routine = !is_change || !engine->state.installed.revision;
     engine->is_current &= !is_change;
     if (engine->task.inspects)
         engine->inspect_ms = now_ms(engine) + ENGINE_INSPECT_MS;

@@ -34,7 +34,7 @@ static const char help[] =
     "\n"
     "  set                 give DIR a policy, or change the given parts of its policy\n"
     "  status              print the progress, the last results, and who has done what and why;\n"
-    "                      without DIR, of all policies\n"
+    "                      newest first; without DIR, of all policies\n"
     "  pause               stop the pipelines and rollouts of DIR, which needs no policy\n"
     "  resume              end the pause of DIR\n"
     "  promote             skip the remaining steps: send DIR as it is to all hosts\n"
@@ -76,7 +76,7 @@ static const struct option_row options[] = {
     {"at-once", 0, NULL, "change all hosts together, whatever --max-parallel says",
      OPTION_FLAG(struct rollout_command, is_at_once), .actions = "promote abort", .since = 20},
     {"message", 'm', "REASON",
-     "why you do this, for the status; pipelines fail with that of a pause",
+     "why you do this; the status shows it, and so do the pipelines that a pause stops",
      OPTION_CALL(struct rollout_command, reason, signature_take_reason),
      .actions = "pause resume promote abort restart retry", .since = 20},
     {OPTION_JOIN(struct rollout_command, invocation.join), .actions = "status"},

@@ -153,7 +153,7 @@ void wait_format_progress(const struct staged_change *change, struct buf *ret)
 /* Tells a pipeline whom to ask. */
 static void format_action(const struct rollout_action *action, struct buf *ret)
 {
-    if (!action->author[0])
+    if (!action->author[0] || action->kind == ROLLOUT_ACTION_HURRY)
         return;
     buf_append_format(ret, " (by ");
     terminal_escape(bytes_of_text(action->author), TERMINAL_NAME, ret);
