@@ -88,6 +88,15 @@ def shows_failed_hosts_in_the_header(scene: Scene) -> None:
     page.wait_for("#state .failed", "1 host failed")
 
 
+@case
+def raises_no_alarm_while_a_host_applies_a_change(scene: Scene) -> None:
+    scene.add_host("web1")
+    (scene.work / "busy").touch()
+    (scene.app / "new").touch()
+    scene.open("history").wait_for("#state .absent", "hosts behind")
+    (scene.work / "busy").unlink()
+
+
 # ---- rollouts ----
 
 
@@ -145,6 +154,17 @@ def calls_an_undo_withdrawn(scene: Scene) -> None:
     assert "has failed" not in page.texts("main")[0]
     scene.open("hosts").wait_for(".reasons li", "Withdrawn by root@")
     assert not page.texts(".card .badge.failed")
+
+
+@case
+def keeps_a_withdrawal_after_its_confirmation(scene: Scene) -> None:
+    scene.add_host("web1")
+    scene.run("rollout", "set", "/app", "--bake", "1h")
+    publish_another(scene, "harmless")
+    scene.await_rollout("baking")
+    scene.run("undo", "/app")
+    scene.await_rollout("confirmed")
+    scene.open("cluster").wait_for(".problems li", "A rollout of /app/ was withdrawn by root@")
 
 
 @case

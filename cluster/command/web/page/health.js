@@ -33,8 +33,10 @@ function doubtAboutHosts(status) {
     return "The hosts are not known without a quorum.";
   if (fleet.error)
     return `The hosts are not known. ${sentence(fleet.error)}`;
-  if (!fleet.response || !isFleetCurrent(status))
-    return `The hosts are not known yet. The member has not listed them${fleet.response ? " again" : ""}.`;
+  if (!fleet.response)
+    return "The hosts are not known yet. The member has not listed them.";
+  if (!isFleetCurrent(status))
+    return `The hosts are not known yet. Their last list is of revision ${fleet.revision}.`;
   const silent = fleet.response.silent.split("\n").filter(Boolean);
   return silent.length > 0 && `Some hosts may not be known. ${silent.map(sentence).join(" ")}`;
 }

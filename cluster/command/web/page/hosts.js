@@ -207,8 +207,11 @@ export const hosts = {
       return [age, rollouts, state("There are no hosts yet",
         "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",
         command(commandFor(status, "host invite web --prefix /app/ --uses 100")))];
+    // Otherwise the link to the group "web" would also select "web-eu".
+    const isWholeName = response.hosts.some(host => encode(host.group) === params.group);
     const chosen = response.hosts.filter(host =>
-      matches(host.group, params.group) && matches([host.name, ...messagesOf(host)].join("\n"), params.find));
+      (isWholeName ? encode(host.group) === params.group : matches(host.group, params.group)) &&
+      matches([host.name, ...messagesOf(host)].join("\n"), params.find));
     const groups = groupBy(chosen, host => host.group);
     return [
       age,

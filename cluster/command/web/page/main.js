@@ -6,7 +6,7 @@ import {diff} from "./diff.js";
 import {element, show, tag} from "./dom.js";
 import {files} from "./files.js";
 import {clock, counted, sentence} from "./format.js";
-import {healthOf, refreshFleet} from "./health.js";
+import {fleet, healthOf, isFleetCurrent, refreshFleet} from "./health.js";
 import {history} from "./history.js";
 import {hosts} from "./hosts.js";
 import {sample} from "./metrics.js";
@@ -62,7 +62,11 @@ function warningOf(status) {
     return badge("failed", "needs attention");
   if (failed)
     return badge("failed", `${counted(failed, "host")} failed`);
-  return problems.length ? badge("late", "needs attention") : doubt && badge("absent", "hosts unknown");
+  if (problems.some(problem => !problem.isRoutine))
+    return badge("late", "needs attention");
+  if (problems.length)
+    return badge("absent", "hosts behind");
+  return doubt && badge("absent", fleet.isCurrent() && !isFleetCurrent(status) ? "checking hosts" : "hosts unknown");
 }
 
 /**

@@ -56,7 +56,7 @@ export function problemsOfHosts(status, hosts) {
     {isUrgent: false, count: troubled.length, link: address("hosts", {find: "problem:"}),
       text: `${counted(troubled.length, "host")} ${troubled.length === 1 ? "reports" : "report"} a problem.`,
       reasons: troubled.map(host => host.problem)},
-    {isUrgent: false, count: late.length, link: address("hosts", {state: "late"}),
+    {isUrgent: false, isRoutine: true, count: late.length, link: address("hosts", {state: "late"}),
       text: `${counted(late.length, "host")} ${late.length === 1 ? "has" : "have"} not applied the last change yet.`,
       reasons: late.map(host => host.reason), advice: "To wait for that:", command: commandFor(status, "wait")},
     {isUrgent: false, text: `${counted(absent, "absent host")} may lack the last change.`, count: absent,

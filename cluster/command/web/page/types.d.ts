@@ -276,6 +276,8 @@ interface Responses {
 
 interface Problem {
   isUrgent: boolean;
+  /** It normally ends by itself within moments. */
+  isRoutine?: boolean;
   text: string;
   /** Messages of hosts. */
   reasons?: string[];
