@@ -121,7 +121,7 @@ watch_events "$plain" streamed
 echo bad >"$app/conf"
 silent "a rejection holds the changes back" has_failed rejected
 cp -a "$app/tree" "$work/tree"
-(cd "$work/tree" && rm -r gone removed && mkdir -p new/deep && echo 2 | tee new/deep/file kept/new >kept/edited && chmod 600 kept/mode)
+(cd "$work/tree" && rm -r gone removed && mkdir -p new/deep && echo 2 | tee new/deep/file kept/new >kept/edited)
 ends 0 "$program" publish "$work/tree" "$app/tree"
 chmod 600 "$app/tree/kept/mode"
 touch -d 2020-01-01 "$app/tree/kept/time"

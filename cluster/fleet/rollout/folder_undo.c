@@ -22,7 +22,7 @@ static void restore(struct work *work, kv_rev unchanged_since, struct bytes kept
     const struct rollout_record *record = &work->record;
     struct buf message = {0};
     buf_append_format(&message, UNDO_MESSAGE "%s", record->target, record->cause);
-    if (record->ending.reason[0])
+    if (record->ending.kind == ROLLOUT_ACTION_ABORT && record->ending.reason[0])
         buf_append_format(&message, ": %s", record->ending.reason);
     folder->request = FOLDER_RESTORE;
     task_change_for(&folder->task, bytes_of_text(record->ending.author),
