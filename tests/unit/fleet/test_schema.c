@@ -93,7 +93,8 @@ static void records_keep_their_bytes(void **state)
     struct fleet_host stopped = {.name = "a", .group = "b", .last_run = {5, 6, 7}};
     check_host(stopped, "0a016112016222002a1000000000000000000000000000000000");
     stopped.stop = FLEET_STOP_CLEAN;
-    check_host(stopped, "0a016112016222002a10000000000000000000000000000000006801800105880106900107");
+    check_host(stopped,
+               "0a016112016222002a10000000000000000000000000000000006801800105880106900107");
     check_host((struct fleet_host){.name = "web1",
                                    .group = "web",
                                    .mountpoint = "/etc/x",
