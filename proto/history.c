@@ -135,13 +135,12 @@ enum err_code history_query_validate(const struct history_query *query, struct e
 {
     bool needs_revision = query->kind == HISTORY_PLAN;
     bool is_effect = query->kind == HISTORY_EFFECT || query->kind == HISTORY_EFFECTS;
-    bool is_known =
-        (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
-        query->kind == HISTORY_LIST || is_effect || query->kind == HISTORY_UNDO_PLAN ||
-        query->kind == HISTORY_PIN_PLAN ||
-        (query->kind >= HISTORY_ERASE_PLAN && query->kind <= HISTORY_ERASE_FOUND_PLAN) ||
-        (query->kind == HISTORY_FEED && query->feed) ||
-        (query->kind == HISTORY_EVENTS && query->is_internal);
+    bool is_known = (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
+                    query->kind == HISTORY_LIST || is_effect || query->kind == HISTORY_UNDO_PLAN ||
+                    query->kind == HISTORY_PIN_PLAN ||
+                    (query->kind >= HISTORY_ERASE_PLAN && query->kind <= HISTORY_LOCKS) ||
+                    (query->kind == HISTORY_FEED && query->feed) ||
+                    (query->kind == HISTORY_EVENTS && query->is_internal);
     if (!is_known)
         return err_set(err, ERR_INVALID, "unknown kind of query %u", (unsigned)query->kind);
     if (query->time_count > HISTORY_TIMES_MAX || query->limit > HISTORY_PAGE_MAX ||
@@ -151,7 +150,7 @@ enum err_code history_query_validate(const struct history_query *query, struct e
     if (query->kind == HISTORY_ERASE_SEARCH && !query->text.size)
         return err_set(err, ERR_INVALID, "the text of the search is empty");
     if (query->revision < (needs_revision ? 1 : 0) || query->other < 0 ||
-        (is_effect && !has_valid_revisions(query)))
+        ((is_effect || query->kind == HISTORY_CONTENTS) && !has_valid_revisions(query)))
         return err_set(err, ERR_INVALID, "the query has no valid revision");
     if (query->must_be_final && (query->kind != HISTORY_TIMES || query->time_count != 1))
         return err_set(err, ERR_INVALID, "only a query for one time can be final");

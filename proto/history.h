@@ -202,6 +202,16 @@ enum history_query_kind {
     /* As HISTORY_ERASE_PLAN, for exactly the versions that a search up to revision has found. The
      * pins are those that have one of them. */
     HISTORY_ERASE_FOUND_PLAN,
+    /* These two have an answer for each path of edits, in that order. The result may end early, but
+     * answers at least one. The scope does not count. Members of 2.0 fail with INVALID, or with
+     * DENIED for a publishing credential.
+     *
+     * The content of the file at the revision with the same index in revisions, which may be a pin.
+     * The answer is empty if there is no such file, or if the content is compacted or erased. */
+    HISTORY_CONTENTS,
+    /* The answer is empty unless a mount has published a lock on the file, or on the file whose
+     * companion it is (companion.h). */
+    HISTORY_LOCKS,
 };
 
 /* What a revision can do to the keys of a scope, besides modifying them. */
@@ -220,10 +230,11 @@ struct history_query {
     bool has_after;
     bool may_be_empty;   /* PLAN */
     bool want_obstacles; /* PLAN: keys with a lease and erased files follow the differences */
-    struct bytes undone, edits; /* UNDO_PLAN; edits also PLAN and those of erasures */
-    bool want_notes;            /* LOG. EFFECTS: the result has priors */
-    unsigned tested_traits;     /* LOG: enum history_trait, for history_point.absent_traits */
-    struct bytes name;          /* PINS */
+    struct bytes undone,
+        edits;              /* UNDO_PLAN; edits also PLAN, CONTENTS, LOCKS and those of erasures */
+    bool want_notes;        /* LOG. EFFECTS: the result has priors */
+    unsigned tested_traits; /* LOG: enum history_trait, for history_point.absent_traits */
+    struct bytes name;      /* PINS */
     /* LOG with want_notes: if a publish has renamed a file to the scope, which had none before, the
      * note of that point gets the rename (mvcc/history/published_moves.h). */
     bool want_published_moves;
@@ -231,7 +242,8 @@ struct history_query {
     struct bytes versions;       /* ERASE_FOUND_PLAN (erasure.h) */
     const kv_time *times;
     size_t time_count;
-    /* EFFECT, EFFECTS: 1 to HISTORY_PAGE_MAX. For EFFECT they ascend, and it has pages as DIFF. */
+    /* EFFECT, EFFECTS, CONTENTS: 1 to HISTORY_PAGE_MAX. For EFFECT they ascend, and it has pages as
+     * DIFF. */
     const kv_rev *revisions;
     size_t revision_count;
     /* TIMES, of one time: the result is final unless a clock is set back, because all entries up to
@@ -356,6 +368,8 @@ struct history_result {
     struct history_event *events;
     struct history_prior *priors; /* EFFECTS: in the order of the runs */
     size_t prior_count;
+    struct bytes *answers; /* CONTENTS, LOCKS */
+    size_t answer_count;
     struct bytes erasure; /* a plan or a page of erasure.h */
     kv_rev next;          /* LOG: the revision of the next query; 0: no older change exists */
     bool more;            /* DIFF, LIST, EFFECT, ERASE_PLAN */

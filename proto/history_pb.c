@@ -260,6 +260,9 @@ void history_result_encode(const struct history_result *result, struct buf *ret)
     message.priors = ARENA_NEW_ARRAY(&arena, History__Prior *, result->prior_count);
     for (size_t i = 0; i < result->prior_count; i++)
         message.priors[message.n_priors++] = prior_build(&result->priors[i], &arena);
+    message.answers = ARENA_NEW_ARRAY(&arena, ProtobufCBinaryData, result->answer_count);
+    for (size_t i = 0; i < result->answer_count; i++)
+        message.answers[message.n_answers++] = message_field(result->answers[i]);
     message_append(&message.base, ret);
     arena_release(&arena);
 }
@@ -341,6 +344,10 @@ bool history_result_decode(struct bytes from, struct arena *arena, struct histor
         ret->differences = ARENA_NEW_ARRAY(arena, struct history_difference, count);
     if (message->n_priors)
         ret->priors = ARENA_NEW_ARRAY(arena, struct history_prior, message->n_priors);
+    if (message->n_answers)
+        ret->answers = ARENA_NEW_ARRAY(arena, struct bytes, message->n_answers);
+    for (size_t i = 0; i < message->n_answers; i++)
+        ret->answers[ret->answer_count++] = message_bytes(message->answers[i]);
     for (size_t i = 0; i < message->n_points; i++)
         ret->points[i] = point_of(message->points[i]);
     for (size_t i = 0; i < message->n_priors; i++)

@@ -133,6 +133,7 @@ struct status_row {
     X(KEEPER,          "keeper",           NUMBER, INFO)                                           \
     X(RESTARTS,        "restarts",         NUMBER, INFO)                                           \
     X(UPGRADES,        "upgrades",         NUMBER, INFO)                                           \
+    X(LOCKS,           "locks",            NUMBER, INFO,    .has_no_line = true)                   \
     X(SHARED_MAPPINGS, "shared mappings",  FLAG,   INFO)                                           \
     X(CALLERS,         "callers",          TEXT,   WARNING)                                        \
     X(REWRITES,        "rewrites",         TEXT,   WARNING, .title = "rewrites: ")                 \

@@ -16,6 +16,9 @@ tests_unit_history_test_feed_LDADD = $(TREE_TEST_LIBS)
 UNIT += tests/unit/history/test_commands
 tests_unit_history_test_commands_LDADD = libcluster.a $(TREE_TEST_LIBS) $(NET_LIBS)
 
+UNIT += tests/unit/history/test_hunks
+tests_unit_history_test_hunks_LDADD = libcluster.a $(TREE_TEST_LIBS) $(NET_LIBS)
+
 UNIT += tests/unit/history/test_restore
 tests_unit_history_test_restore_LDADD = $(TREE_TEST_LIBS)
 

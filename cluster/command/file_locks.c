@@ -2,7 +2,9 @@
 
 #include <inttypes.h>
 
+#include "proto/base/limits.h"
 #include "proto/companion.h"
+#include "proto/history_edit.h"
 
 /* Finds whether the file with file_id has a published lock, or with file_id 0 whether any has. */
 static enum err_code find_locks(struct client *client, struct bytes key, uint64_t file_id,
@@ -28,6 +30,26 @@ static enum err_code find_locks(struct client *client, struct bytes key, uint64_
 enum err_code file_locks_exist(struct client *client, bool *ret, struct err *err)
 {
     return find_locks(client, BYTES_EMPTY, 0, ret, err);
+}
+
+enum err_code file_locks_rule_out(struct client *client, const struct bytes *keys, size_t count,
+                                  bool *may_be_locked, struct err *err)
+{
+    struct buf paths = {0};
+    struct history_result result = {.answer_count = 1};
+    enum err_code code = ERR_OK;
+    for (size_t done = 0; done < count && !code && result.answer_count;) {
+        size_t end = done;
+        buf_clear(&paths);
+        while (end < count && end - done < HISTORY_PAGE_MAX && paths.size < CLIENT_CHUNK_BYTES)
+            history_edit_append(&(struct history_edit){.key = keys[end++]}, &paths);
+        struct history_query query = {.kind = HISTORY_LOCKS, .edits = buf_bytes(&paths)};
+        code = client_query_history(client, &query, &result, err);
+        for (size_t i = 0; !code && i < result.answer_count && done < end; i++)
+            may_be_locked[done++] &= result.answers[i].size > 0;
+    }
+    buf_release(&paths);
+    return code == ERR_INVALID || code == ERR_DENIED ? ERR_OK : code;
 }
 
 /* Sets *ret to the id of the file at key, or to 0 if there is none. */

@@ -10,6 +10,10 @@
 
 /* Finds whether any host has a lock on any file. Errors: those of client_call. */
 enum err_code file_locks_exist(struct client *client, bool *ret, struct err *err) MUST_USE;
+/* Finds with few requests which of count keys no lock protects, and clears may_be_locked for them.
+ * It clears nothing if the member does not know the query. Errors: those of client_call. */
+enum err_code file_locks_rule_out(struct client *client, const struct bytes *keys, size_t count,
+                                  bool *may_be_locked, struct err *err) MUST_USE;
 /* Finds whether the file at key is locked, or the file whose companion it is (proto/companion.h).
  * known_id saves requests: it is the id of the file at key, or 0 if there is none. May be NULL. */
 enum err_code file_locks_protect(struct client *client, struct bytes key, const uint64_t *known_id,

@@ -6,6 +6,7 @@
 
 #include "cluster/fleet/report_table.h"
 #include "proto/feed.h"
+#include "proto/history_edit.h"
 #include "proto/pieces.h"
 #include "proto/rollout_actions.h"
 #include "proto/rollout_pause.h"
@@ -146,6 +147,17 @@ static enum err_code admit_range(struct publish_guard *guard, const struct socke
     return ERR_OK;
 }
 
+static enum err_code admit_paths(const struct publish_guard *guard, struct bytes edits,
+                                 struct err *err)
+{
+    struct cursor paths = cursor_of(edits);
+    struct history_edit path;
+    while (history_edit_next(&paths, &path))
+        if (!publisher_covers(guard->publisher, path.key, false))
+            return publisher_refuse_key(guard->publisher, path.key, err);
+    return paths.failed ? refuse(err) : ERR_OK;
+}
+
 /* A log of a wider folder is narrowed to the prefix instead of refused. A wait requests one for a
  * host that mounts more than the prefix, and then concerns only the changes of the prefix. */
 static enum err_code admit_query(struct publish_guard *guard, const struct history_query *query,
@@ -156,6 +168,8 @@ static enum err_code admit_query(struct publish_guard *guard, const struct histo
     guard->query = *query;
     guard->main.kind = KV_HISTORY_QUERY;
     guard->main.query = &guard->query;
+    if (query->kind == HISTORY_CONTENTS || query->kind == HISTORY_LOCKS)
+        return admit_paths(guard, query->edits, err);
     if (query->want_notes ||
         (query->kind != HISTORY_TIMES && query->kind != HISTORY_LOG && query->kind != HISTORY_DIFF))
         return refuse(err);

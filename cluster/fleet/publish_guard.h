@@ -9,7 +9,8 @@
  *                begin with its prefix; the chunks and locks of a file, if the request names it as
  *                the subject; whether any lock exists; the hosts, members' mounts, rollouts and
  *                pauses that overlap its prefix, without a limit
- *     query      differences and changes in its prefix, without notes; the revision of a time
+ *     query      differences and changes in its prefix, without notes; the revision of a time; the
+ *                contents and locks of files in its prefix
  *     status     the limits of a change, and the feature level
  *     member     the reports of those hosts and mounts
  *     txn, lease, change    as apply decides (mvcc/store/publishers.h), unless it is read-only

@@ -66,11 +66,10 @@ void forecast_text_append(const struct forecast_change *change, struct buf *ret)
     struct bytes before = change->before.content, after = change->after.content;
     const char *hidden = change->hidden;
     struct buf hunks = {0};
-    struct err err;
     if (hunks_is_binary(before) || hunks_is_binary(after))
         hidden = "binary";
-    else if (hunks_append(before, after, &hunks, &err) != ERR_OK)
-        hidden = err.text;
+    else
+        hunks_append(before, after, &hunks);
 
     buf_append_format(ret, "%-9s", choose_word(change));
     append_escaped(change->path, ret);

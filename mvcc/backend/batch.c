@@ -485,15 +485,23 @@ struct view_iterator {
     bool forward, valid;
     bool is_out;                        /* of steps */
     size_t *steps;                      /* the view's */
+    struct view_iterator **spare;       /* the view's */
     struct buf key;                     /* scratch of a turn */
 };
 
 struct view_iterator *view_iterator_new(const struct view *view)
 {
-    struct view_iterator *iterator = mem_xzalloc(sizeof(*iterator));
-    iterator->below = view->backend->ops->iterator_new(view->backend, view->snapshot);
+    struct view_iterator *iterator = view->spare ? *view->spare : NULL;
+    if (iterator) {
+        *view->spare = NULL;
+        iterator->valid = false;
+    } else {
+        iterator = mem_xzalloc(sizeof(*iterator));
+        iterator->below = view->backend->ops->iterator_new(view->backend, view->snapshot);
+    }
     iterator->batch = view->batch;
     iterator->steps = view->steps;
+    iterator->spare = view->spare;
     return iterator;
 }
 
@@ -501,9 +509,28 @@ void view_iterator_free(struct view_iterator *iterator)
 {
     if (!iterator)
         return;
+    /* LevelDB's iterators never forget an error. */
+    if (iterator->spare && !*iterator->spare && view_iterator_status(iterator, NULL) == ERR_OK) {
+        *iterator->spare = iterator;
+        return;
+    }
     iterator->below->ops->free(iterator->below);
     buf_release(&iterator->key);
     free(iterator);
+}
+
+void view_keep_spare(struct view *view, struct view_iterator **spare)
+{
+    *spare = NULL;
+    view->spare = spare;
+}
+
+void view_drop_spare(struct view *view)
+{
+    if (*view->spare)
+        (*view->spare)->spare = NULL;
+    view_iterator_free(*view->spare);
+    view->spare = NULL;
 }
 
 static const struct backend_op *row_at(const struct view_iterator *iterator)

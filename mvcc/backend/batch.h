@@ -81,6 +81,7 @@ struct view {
     size_t *steps;                          /* left to whoever must not read for long; borrowed. NULL: no
                                                bound. With none left each call ends with BUSY */
     struct dead_runs *dead_runs;            /* for its cursors (mvcc/index/dead_runs.h); borrowed. NULL: none */
+    struct view_iterator **spare;           /* NULL, or as view_keep_spare has set it */
 };
 
 static inline struct view view_of_batch(struct batch *batch, struct backend *backend)
@@ -92,6 +93,10 @@ struct view view_open(struct backend *backend);
 /* The same, for reading once what is many rows: see backend.h. */
 struct view view_open_passing(struct backend *backend);
 void view_release(struct view *view);
+/* Keeps one freed iterator in *spare for the next view_iterator_new, which makes many reads of single keys a third
+ * cheaper. Without a snapshot, the backend must not be written until view_drop_spare. */
+void view_keep_spare(struct view *view, struct view_iterator **spare);
+void view_drop_spare(struct view *view);
 
 /* What a call takes of the steps beside one: a point read or a seek looks into several tables, and bytes are
  * copied. So a step is well under a microsecond while the tables are in memory. */

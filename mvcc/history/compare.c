@@ -25,6 +25,7 @@ struct stored {
         struct head head;
         struct bytes bytes; /* of a value that is inline, and of a record */
     } parts[PART_COUNT];
+    kv_rev changed; /* the highest revision of the parts that part_read has read, deleted or not */
 };
 
 struct comparer {
@@ -295,6 +296,8 @@ static enum err_code part_read(const struct history_source *source, struct bytes
                               BYTES_EMPTY, revisions[side]);
             code = index_cursor_next(&cursor, source->err);
         }
+        if (index_cursor_changed(&cursor) > ret[side].changed)
+            ret[side].changed = index_cursor_changed(&cursor);
         if (!code && cursor.found)
             code = part_take(source, &cursor, part, &ret[side]);
     }
@@ -302,30 +305,42 @@ static enum err_code part_read(const struct history_source *source, struct bytes
     return code;
 }
 
-enum err_code compare_folder(const struct history_source *source,
-                             const struct tree_comparison *comparison, struct bytes key,
-                             struct tree_pair *ret)
+/* Reads the two parts of a file, or the one of a folder. */
+static enum err_code parts_read(const struct history_source *source, struct bytes key,
+                                bool is_directory, const kv_rev revisions[SIDE_COUNT],
+                                struct stored ret[SIDE_COUNT])
+{
+    enum err_code code = ERR_OK;
+    for (enum key_part part = PART_VALUE; part < PART_COUNT && !code; part++)
+        if ((part == PART_DIRECTORY) == is_directory)
+            code = part_read(source, key, part, revisions, ret);
+    return code;
+}
+
+enum err_code tree_sides_at(const struct history_source *source,
+                            const struct tree_comparison *comparison, struct bytes key,
+                            bool is_directory, struct tree_pair *ret)
 {
     const kv_rev revisions[SIDE_COUNT] = {comparison->before, comparison->after};
     struct stored stored[SIDE_COUNT] = {0};
-    enum err_code code = part_read(source, key, PART_DIRECTORY, revisions, stored);
-    return code ? code : folder_pair(source, revisions, key, stored, ret);
+    enum err_code code = parts_read(source, key, is_directory, revisions, stored);
+    if (!code && is_directory) {
+        code = folder_pair(source, revisions, key, stored, ret);
+    } else {
+        ret->before = file_describe(source, key, &stored[BEFORE]);
+        ret->after = file_describe(source, key, &stored[AFTER]);
+    }
+    ret->before.changed = stored[BEFORE].changed;
+    ret->after.changed = stored[AFTER].changed;
+    return code;
 }
 
 enum err_code tree_side_at(const struct history_source *source, struct bytes key, kv_rev revision,
                            bool is_directory, struct tree_side *ret)
 {
-    const kv_rev revisions[SIDE_COUNT] = {0, revision};
-    struct stored stored[SIDE_COUNT] = {0};
     struct tree_pair pair = {0};
-    enum err_code code = ERR_OK;
-    if (is_directory) {
-        code = compare_folder(source, &(struct tree_comparison){.after = revision}, key, &pair);
-    } else {
-        for (enum key_part part = PART_VALUE; part < PART_DIRECTORY && !code; part++)
-            code = part_read(source, key, part, revisions, stored);
-        pair.after = file_describe(source, key, &stored[AFTER]);
-    }
+    enum err_code code = tree_sides_at(source, &(struct tree_comparison){.after = revision}, key,
+                                       is_directory, &pair);
     *ret = pair.after;
     return code;
 }
@@ -340,11 +355,9 @@ enum err_code compare_parts(const struct history_source *source,
                                 .revisions = {comparison->before, comparison->after},
                                 .visitor = visitor};
     struct stored stored[SIDE_COUNT] = {0};
-    enum err_code code = ERR_OK;
     comparer.source.arena = &scratch;
-    for (enum key_part part = PART_VALUE; part < PART_COUNT && !code; part++)
-        if ((part == PART_DIRECTORY) == is_directory)
-            code = part_read(&comparer.source, key, part, comparer.revisions, stored);
+    enum err_code code =
+        parts_read(&comparer.source, key, is_directory, comparer.revisions, stored);
     if (!code)
         code = compare_key(&comparer, key, stored);
     arena_release(&scratch);

@@ -17,6 +17,7 @@ struct tree_side {
     struct history_state state;
     bool has_value, has_record; /* the record may be one that no longer applies (meta_counts) */
     struct head value, record;
+    kv_rev changed; /* only from tree_sides_at: when a part was last written or deleted, or 0 */
 };
 
 struct tree_pair {
@@ -43,10 +44,6 @@ struct tree_visitor {
 enum err_code compare_trees(const struct history_source *source,
                             const struct tree_comparison *comparison,
                             struct tree_visitor *visitor) MUST_USE;
-/* Compares the folder at key, without its content. ret lives in the source's arena. */
-enum err_code compare_folder(const struct history_source *source,
-                             const struct tree_comparison *comparison, struct bytes key,
-                             struct tree_pair *ret) MUST_USE;
 /* As compare_trees, for only the file at key, or only the folder without its content. */
 enum err_code compare_parts(const struct history_source *source,
                             const struct tree_comparison *comparison, struct bytes key,
@@ -54,6 +51,11 @@ enum err_code compare_parts(const struct history_source *source,
 /* Describes the file or folder at key. ret lives in the source's arena. */
 enum err_code tree_side_at(const struct history_source *source, struct bytes key, kv_rev revision,
                            bool is_directory, struct tree_side *ret) MUST_USE;
+/* As tree_side_at, for both revisions of comparison. Of a file, it sets only the two sides of ret,
+ * and of a folder all fields. */
+enum err_code tree_sides_at(const struct history_source *source,
+                            const struct tree_comparison *comparison, struct bytes key,
+                            bool is_directory, struct tree_pair *ret) MUST_USE;
 /* Finds the aspects in which two sides differ. They may be of different keys. */
 enum err_code compare_sides(const struct history_source *source, struct bytes left_key,
                             const struct tree_side *left, struct bytes right_key,

@@ -278,7 +278,7 @@ static enum err_code gather_parents(struct gatherer *gatherer,
             code = err_set(source->err, ERR_EXISTS,
                            "a folder above this path is now a file: restore that folder instead");
         if (!code)
-            code = compare_folder(source, comparison, folder.key, &pair);
+            code = tree_sides_at(source, comparison, folder.key, true, &pair);
         if (code)
             return code;
         if (pair.after.has_record)

@@ -1,5 +1,6 @@
 #include "mvcc/history/query.h"
 
+#include "mvcc/history/answers.h"
 #include "mvcc/history/effect.h"
 #include "mvcc/history/erasure_plan.h"
 #include "mvcc/history/erasure_search.h"
@@ -331,6 +332,9 @@ enum err_code history_query_run(const struct history_source *source,
         return erasure_plan_run(source, query, ret);
     case HISTORY_ERASE_SEARCH:
         return erasure_search_run(source, query, ret);
+    case HISTORY_CONTENTS:
+    case HISTORY_LOCKS:
+        return answers_read(source, query, ret);
     case HISTORY_PINS:
         break;
     }

@@ -309,31 +309,31 @@ static enum err_code find_interruption(const struct undo *undo, const struct tou
     return code;
 }
 
-/* Reads the state of path before first, the revision of its first touch. A folder without a record
- * exists only through the keys below it, which earlier revisions of the undo may have created or
- * deleted. So it is read before all of the revisions. */
-static enum err_code read_base(const struct undo *undo, const struct touch *path, kv_rev first,
-                               struct tree_side *ret)
+/* Reads the base, which is the state of path before first, the revision of its first touch, and the
+ * current state. A folder without a record exists only through the keys below it, which earlier
+ * revisions of the undo may have created or deleted. So it is read before all of the revisions. */
+static enum err_code read_ends(const struct undo *undo, kv_rev first, struct states *states)
 {
+    const struct touch *path = &states->path;
+    struct tree_comparison ends = {.before = first - 1, .after = undo->source->newest};
+    struct tree_pair pair = {0};
     struct tree_side earlier;
-    enum err_code code = side_at(undo, path, first - 1, ret);
-    if (code || !path->is_directory || ret->has_record || first == undo->first)
+    enum err_code code = tree_sides_at(&undo->scratch, &ends, path->key, path->is_directory, &pair);
+    states->base = pair.before;
+    states->current = pair.after;
+    if (code || !path->is_directory || states->base.has_record || first == undo->first)
         return code;
     code = side_at(undo, path, undo->first - 1, &earlier);
     if (!code && !earlier.has_record)
-        *ret = earlier;
+        states->base = earlier;
     return code;
 }
 
 static enum err_code read_states(const struct undo *undo, kv_rev first, struct states *states)
 {
     const struct touch *path = &states->path;
-    bool is_written = false;
-    enum err_code code = read_base(undo, path, first, &states->base);
-    if (!code)
-        code = side_at(undo, path, undo->source->newest, &states->current);
-    if (!code)
-        code = was_written(undo, path, undo->source->newest, &is_written);
+    enum err_code code = read_ends(undo, first, states);
+    bool is_written = states->current.changed > path->revision;
     if (has_key(&undo->replaced, path->key)) {
         states->current = (struct tree_side){0};
         is_written = false;
@@ -666,7 +666,11 @@ enum err_code undo_plan(const struct history_source *source, const struct histor
     struct arena scratch = {0};
     struct undo undo = {.source = source, .scratch = *source, .scope = change->scope, .plan = ret};
     struct revision_run all = revision_set_bounds(change->undone);
+    struct view view = *source->view;
+    struct view_iterator *spare;
     CHECK(all.first > 1); /* history_change_validate */
+    view_keep_spare(&view, &spare);
+    undo.scratch.view = &view;
     undo.first = all.first;
     undo.scratch.arena = &scratch;
     *ret = (struct plan){.source.source = all.last};
@@ -688,6 +692,7 @@ enum err_code undo_plan(const struct history_source *source, const struct histor
     buf_release(&undo.replaced);
     buf_release(&undo.leftovers);
     arena_release(&scratch);
+    view_drop_spare(&view);
     plan_sort_obstacles(ret);
     return code ? code : plan_measure(source, ret);
 }

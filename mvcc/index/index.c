@@ -617,7 +617,14 @@ enum err_code index_cursor_go_back(struct index_cursor *cursor, kv_rev at, struc
     if (!cursor->has_ended || cursor->head.mod.main <= at)
         return ERR_OK;
     cursor->has_ended = false;
-    view_iterator_next(cursor->iterator);
+    /* The wanted version is mostly one of the next few. find_live seeks it otherwise. */
+    for (int step = 0; step < STEPS_MAX / 2; step++) {
+        view_iterator_next(cursor->iterator);
+        struct bytes row = view_iterator_valid(cursor->iterator) ? view_iterator_key(cursor->iterator) : BYTES_EMPTY;
+        if (row.size != cursor->prefix.size + REVISION_SIZE || !bytes_starts_with(row, buf_bytes(&cursor->prefix)) ||
+            revision_decode_inverted(row.data + cursor->prefix.size).main <= at)
+            break;
+    }
     return find_live(cursor, err);
 }
 

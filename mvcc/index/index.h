@@ -121,6 +121,11 @@ void index_cursor_skip_to(struct index_cursor *cursor, struct bytes key);
 /* After index_cursor_next of a cursor over one key: finds that key at an earlier revision instead,
  * mostly without a seek. Not for pins. */
 enum err_code index_cursor_go_back(struct index_cursor *cursor, kv_rev at, struct err *err) MUST_USE;
+/* For a cursor over one key: the revision of the version or deletion that it has found, or 0. */
+static inline kv_rev index_cursor_changed(const struct index_cursor *cursor)
+{
+    return cursor->has_ended ? cursor->head.mod.main : 0;
+}
 /* The value of the key it stands on, in arena. */
 enum err_code index_cursor_value(struct index_cursor *cursor, struct arena *arena, struct bytes *ret,
                                  struct err *err) MUST_USE;

@@ -9,6 +9,8 @@ from .rows import group
 from .web import web_rows
 from .world import FLAT, LINEAR, Limit, World, spit
 
+GIT = Limit(2)
+
 
 @group(2000, "files that were copied in")
 def copied(w: World, n: int) -> None:
@@ -121,6 +123,8 @@ def commits(w: World, n: int) -> None:
     subprocess.run("git fast-import --quiet && git gc -q", shell=True, cwd="local", input=stream, text=True, check=True)
     w.row("log", LINEAR, "$P log m", 3)
     w.compare("log", "git log --name-status", Limit(4), "git -C local log --name-status", 3)
+    w.row("log -p", LINEAR, "$P log -p m", 3)
+    w.compare("log -p", "git log -p", GIT, "git -C local log -p", 3)
     w.sh("echo leaked-password | tee secret >m/leak; rm m/leak")
     w.row("erase -n --containing", LINEAR, "$P erase -n --containing secret m | grep 'erase 1 old'", 3)
     w.compare("erase -n --containing", "git log -S", Limit(1), "git -C local log -S leaked-password", 3)
@@ -137,12 +141,13 @@ def edits(w: World, n: int) -> None:
     before = w.revision()
     w.row("sed -i", LINEAR, "sed -i s/option_5/five/ m/t/*/*")
     w.row("diff", LINEAR, f"$P diff {before} m/t", 3)
-    w.compare("diff", "git diff", Limit(4), "git -C local diff HEAD~", 3)
+    w.compare("diff", "git diff", GIT, "git -C local diff HEAD~", 3)
     w.row("diff --stat", LINEAR, f"$P diff --stat {before} m/t")
-    w.row("log -p", LINEAR, f"$P log -p --since {before} m/t")
+    w.row("log -p", LINEAR, f"$P log -p --since {before} m/t", 3)
+    w.compare("log -p", "git log -p", GIT, "git -C local log -p -n 1", 3)
     w.row("log --deleted", LINEAR, f"$P log --deleted --since {before} m/t")
     w.row("undo", LINEAR, "$P undo m/t")
-    w.compare("undo", "git revert", Limit(15), "git -C local revert -n HEAD")
+    w.compare("undo", "git revert", Limit(4), "git -C local revert -n HEAD")
     w.row("cp -r of the old snapshot by a user", LINEAR, f"mkdir -m 777 out; {NOBODY} cp -r m/.snapshot/{before}/t out")
     w.row("rsync in, all changed", LINEAR, "rsync -aI --exclude .git local/ m/t/")
     w.row("undo of rsync", LINEAR, "$P undo m/t")

@@ -49,7 +49,7 @@ int invocation_parse(void *state, struct command_line *line, int argc, char **ar
     *invocation = (struct invocation){
         .command = line->command->name, .has_color = style_has_color(), .dash_index = -1};
     signal(SIGPIPE, SIG_DFL); /* a closed pipe ends the command quietly */
-    signal(SIGCHLD, SIG_DFL); /* the status of diff(1) is needed */
+    signal(SIGCHLD, SIG_DFL); /* the exit statuses of git and of a check are needed */
     int end = 1;
     for (; end < argc && strcmp(argv[end], "--") != 0; end++)
         if (argv[end][0] == '-' && revision_argument_parse(argv[end]).kind == WHEN_TIME)

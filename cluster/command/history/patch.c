@@ -17,7 +17,6 @@ struct side {
     struct bytes key;
     const struct history_state *state; /* NULL: there is no file or link */
     struct bytes content;
-    struct bytes hunks; /* of the new side, if a batch has computed them */
 };
 
 void patch_writer_restart(struct patch_writer *writer)
@@ -210,102 +209,91 @@ static void append_label(const struct patch_writer *writer, const char *lead, co
     buf_append_u8(ret, '\n');
 }
 
-static enum err_code append_diff(const struct patch_writer *writer, const struct side *before,
-                                 const struct side *after, struct buf *ret, struct err *err)
+static void append_diff(const struct patch_writer *writer, const struct side *before,
+                        const struct side *after, struct buf *ret)
 {
     bool is_equal = bytes_equal(before->content, after->content);
     if (is_equal && before->state && after->state && bytes_equal(before->key, after->key) &&
         git_mode(before->state) == git_mode(after->state))
-        return ERR_OK;
+        return;
     append_header(writer, before, after, ret);
     if (is_equal)
-        return ERR_OK;
+        return;
     append_label(writer, "--- ", "a/", before, ret);
     append_label(writer, "+++ ", "b/", after, ret);
-    buf_append(ret, after->hunks);
-    return after->hunks.size ? ERR_OK : hunks_append(before->content, after->content, ret, err);
+    hunks_append(before->content, after->content, ret);
 }
 
 /* A change of the type is a deletion and a creation. */
-static enum err_code append_file(const struct patch_writer *writer, const struct side *before,
-                                 const struct side *after, struct buf *ret, struct err *err)
+static void append_file(const struct patch_writer *writer, const struct side *before,
+                        const struct side *after, struct buf *ret)
 {
-    if (!before->state || !after->state || before->state->meta.type == after->state->meta.type)
-        return append_diff(writer, before, after, ret, err);
-    enum err_code code = append_diff(writer, before, &(struct side){.key = before->key}, ret, err);
-    if (code == ERR_OK)
-        code = append_diff(writer, &(struct side){.key = after->key}, after, ret, err);
-    return code;
+    if (!before->state || !after->state || before->state->meta.type == after->state->meta.type) {
+        append_diff(writer, before, after, ret);
+        return;
+    }
+    append_diff(writer, before, &(struct side){.key = before->key}, ret);
+    append_diff(writer, &(struct side){.key = after->key}, after, ret);
 }
+
+/* ---- reading contents ---- */
 
 static bool is_large(const struct side *side)
 {
     return side->state && side->state->size > PATCH_FILE_SIZE_MAX;
 }
 
-static enum err_code read_side(struct patch_writer *writer, struct side *side, kv_rev revision,
-                               struct buf *memory, struct err *err)
+static struct bytes old_key_of(const struct file_change *change)
 {
+    return change->kind == CHANGE_RENAMED ? change->from : change->difference.key;
+}
+
+static bool needs_contents(const struct file_change *change)
+{
+    return change->kind == CHANGE_RENAMED || change->difference.aspects & CHANGE_CONTENT_ASPECTS;
+}
+
+/* Adds the contents of changes to the batch, until that has limit contents. */
+static void fill_batch(struct patch_writer *writer, const struct file_change *changes, size_t count,
+                       size_t limit)
+{
+    struct patch_batch *batch = &writer->batch;
+    for (size_t i = 0; i < count && batch->count < limit && !patch_batch_is_full(batch); i++) {
+        const struct file_change *change = &changes[i];
+        const struct history_difference *difference = &change->difference;
+        if (!needs_contents(change))
+            continue;
+        patch_batch_add(batch, old_key_of(change), change->before_revision, &difference->before);
+        if (!writer->read_after)
+            patch_batch_add(batch, difference->key, change->after_revision, &difference->after);
+    }
+}
+
+/* Reads one side of the first of changes into memory, which is writer->before or writer->after. If
+ * the batch lacks it, a new batch begins with that change. */
+static enum err_code read_side(struct patch_writer *writer, const struct file_change *changes,
+                               size_t count, struct side *side, struct buf *memory, struct err *err)
+{
+    struct patch_batch *batch = &writer->batch;
+    bool is_after = memory == &writer->after, is_local = is_after && writer->read_after;
+    kv_rev revision = is_after ? changes->after_revision : changes->before_revision;
+    enum err_code code = ERR_OK;
     if (!side->state || side->state->size == 0)
         return ERR_OK;
-    enum err_code code = memory == &writer->after && writer->read_after
-                             ? writer->read_after(writer, side->key, memory, err)
-                             : reader_content(writer->client, side->key, revision, memory, err);
+    buf_clear(memory);
+    if (!is_local && patch_batch_admits(batch, side->state) &&
+        !patch_batch_take(batch, side->key, revision, memory)) {
+        size_t guesses = patch_batch_begin(batch);
+        fill_batch(writer, changes, count, SIZE_MAX);
+        fill_batch(writer, writer->expected, writer->expected_count, batch->count + guesses);
+        code = patch_batch_read(batch, writer->client, err);
+        (void)patch_batch_take(batch, side->key, revision, memory);
+    }
+    if (!code && !memory->size)
+        code = is_local ? writer->read_after(writer, side->key, memory, err)
+                        : reader_content(writer->client, side->key, revision, memory, err);
     side->content = buf_bytes(memory);
     return code;
-}
-
-static enum err_code read_sides(struct patch_writer *writer, const struct file_change *change,
-                                struct side *before, struct side *after, struct err *err)
-{
-    enum err_code code = read_side(writer, before, change->before_revision, &writer->before, err);
-    return code ? code : read_side(writer, after, change->after_revision, &writer->after, err);
-}
-
-/* ---- many files with one process ---- */
-
-/* Adds those of changes that suit a batch and can be read, but at most limit. */
-static enum err_code fill_batch(struct patch_writer *writer, const struct file_change *changes,
-                                size_t count, size_t limit, struct err *err)
-{
-    enum err_code code = ERR_OK;
-    for (size_t i = 0; i < count && limit && !code && !patch_batch_is_full(&writer->batch); i++) {
-        const struct history_difference *difference = &changes[i].difference;
-        struct side before = {.key = difference->key, .state = &difference->before};
-        struct side after = {.key = difference->key, .state = &difference->after};
-        if (!patch_batch_admits(&changes[i]))
-            continue;
-        if ((code = read_sides(writer, &changes[i], &before, &after, err)) == ERR_OK)
-            patch_batch_add(&writer->batch, &changes[i], before.content, after.content);
-        else if (erased_is_cause(code, err))
-            code = ERR_OK;
-        limit--;
-    }
-    return code;
-}
-
-/* Finds the texts of the first of changes in the batch. If need be, it begins a new one with it. */
-static enum err_code read_batched(struct patch_writer *writer, const struct file_change *changes,
-                                  size_t count, struct side *before, struct side *after,
-                                  struct err *err)
-{
-    const struct text_pair *texts = patch_batch_take(&writer->batch, changes);
-    if (!texts) {
-        size_t guesses = patch_batch_begin(&writer->batch);
-        enum err_code code = fill_batch(writer, changes, count, SIZE_MAX, err);
-        if (code == ERR_OK)
-            code = fill_batch(writer, writer->expected, writer->expected_count, guesses, err);
-        if (code != ERR_OK)
-            return code;
-        patch_batch_compare(&writer->batch);
-        texts = patch_batch_take(&writer->batch, changes);
-    }
-    if (!texts) /* fill_batch has met erased content */
-        return read_sides(writer, changes, before, after, err);
-    before->content = texts->before;
-    after->content = texts->after;
-    after->hunks = texts->hunks;
-    return ERR_OK;
 }
 
 /* ---- keys that change between file and folder ---- */
@@ -343,7 +331,7 @@ static enum err_code read_contents(struct patch_writer *writer, const struct fil
                                    const char **ret_reason, struct err *err)
 {
     bool is_move = change->kind == CHANGE_RENAMED;
-    if (!is_move && !(change->difference.aspects & CHANGE_CONTENT_ASPECTS))
+    if (!needs_contents(change))
         return ERR_OK;
     if (change->difference.before.is_erased || change->difference.after.is_erased) {
         *ret_reason = erased_reason;
@@ -355,9 +343,9 @@ static enum err_code read_contents(struct patch_writer *writer, const struct fil
             *ret_reason = "large file";
         return ERR_OK;
     }
-    enum err_code code = patch_batch_admits(change)
-                             ? read_batched(writer, change, count, before, after, err)
-                             : read_sides(writer, change, before, after, err);
+    enum err_code code = read_side(writer, change, count, before, &writer->before, err);
+    if (code == ERR_OK)
+        code = read_side(writer, change, count, after, &writer->after, err);
     if (erased_is_cause(code, err)) {
         *ret_reason = erased_reason;
         return ERR_OK;
@@ -376,7 +364,7 @@ enum err_code patch_append(struct patch_writer *writer, const struct file_change
 {
     const struct file_change *change = &changes[index];
     const struct history_difference *difference = &change->difference;
-    struct side before = {.key = change->kind == CHANGE_RENAMED ? change->from : difference->key,
+    struct side before = {.key = old_key_of(change),
                           .state = has_content(&difference->before) ? &difference->before : NULL};
     struct side after = {.key = difference->key,
                          .state = has_content(&difference->after) ? &difference->after : NULL};
@@ -405,10 +393,10 @@ enum err_code patch_append(struct patch_writer *writer, const struct file_change
         comment_creation(writer, difference, after.state && !reason, ret);
     if (!before.state && !after.state)
         return ERR_OK;
-    if (!reason)
-        return append_file(writer, &before, &after, ret, err);
     writer->has_met_erased = reason == erased_reason;
-    if (writer->has_met_erased)
+    if (!reason)
+        append_file(writer, &before, &after, ret);
+    else if (writer->has_met_erased)
         comment_erased(writer, change, ret);
     else if (before.state || !difference->before.exists)
         comment_content(writer, reason, &before, &after, ret);

@@ -38,7 +38,7 @@ struct patch_writer {
 
 /* Appends the part of the patch for changes[index], which is nothing if only its time or its link
  * count has changed. Calls must come in the order of keys. It may already read the contents of later
- * changes. Errors: those of reader.h and hunks.h, also for such a later change. */
+ * changes. Errors: those of reader.h, also for such a later change. */
 enum err_code patch_append(struct patch_writer *writer, const struct file_change *changes,
                            size_t count, size_t index, struct buf *ret, struct err *err) MUST_USE;
 /* Begins another patch, whose keys have an order of their own. */

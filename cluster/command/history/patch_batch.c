@@ -1,29 +1,21 @@
 #include "cluster/command/history/patch_batch.h"
 
 #include "proto/base/limits.h"
+#include "proto/history_edit.h"
 
 #define FILE_SIZE_ADMITTED (256 * KIB)
-#define BATCH_SIZE_MAX ((size_t)4 * MIB)
-#define GUESSES_FIRST 32
+#define GUESSES_FIRST 64
 
 struct patch_batch_file {
-    struct bytes key;
-    kv_rev before_revision, after_revision;
-    struct text_pair texts;
+    struct bytes key, content;
+    kv_rev revision;
 };
 
-static bool is_admitted(const struct history_state *state)
+bool patch_batch_admits(const struct patch_batch *batch, const struct history_state *state)
 {
-    return state->size > 0 && state->size <= FILE_SIZE_ADMITTED && !state->is_erased &&
+    return !batch->is_refused && state->exists && state->size > 0 &&
+           state->size <= FILE_SIZE_ADMITTED && !state->is_erased &&
            (state->meta.type == META_FILE || state->meta.type == META_SYMLINK);
-}
-
-bool patch_batch_admits(const struct file_change *change)
-{
-    const struct history_difference *difference = &change->difference;
-    return change->kind == CHANGE_MODIFIED && difference->aspects & HISTORY_CONTENT &&
-           difference->before.meta.type == difference->after.meta.type &&
-           is_admitted(&difference->before) && is_admitted(&difference->after);
 }
 
 size_t patch_batch_begin(struct patch_batch *batch)
@@ -31,56 +23,59 @@ size_t patch_batch_begin(struct patch_batch *batch)
     size_t guesses = batch->files ? 2 * batch->taken_count : GUESSES_FIRST;
     arena_clear(&batch->arena);
     *batch = (struct patch_batch){.arena = batch->arena};
-    batch->files = ARENA_NEW_ARRAY(&batch->arena, struct patch_batch_file, HUNKS_PAIRS_MAX);
+    batch->files = arena_alloc(&batch->arena, HISTORY_PAGE_MAX * sizeof *batch->files);
     return guesses;
 }
 
 bool patch_batch_is_full(const struct patch_batch *batch)
 {
-    return batch->count == HUNKS_PAIRS_MAX || batch->arena.taken >= BATCH_SIZE_MAX;
+    return batch->count == HISTORY_PAGE_MAX || batch->size >= CLIENT_CHUNK_BYTES;
 }
 
-void patch_batch_add(struct patch_batch *batch, const struct file_change *change,
-                     struct bytes before, struct bytes after)
+void patch_batch_add(struct patch_batch *batch, struct bytes key, kv_rev revision,
+                     const struct history_state *state)
 {
-    CHECK(patch_batch_admits(change));
-    CHECK(!patch_batch_is_full(batch));
-    struct arena *arena = &batch->arena;
-    batch->files[batch->count++] = (struct patch_batch_file){
-        .key = arena_copy(arena, change->difference.key),
-        .before_revision = change->before_revision,
-        .after_revision = change->after_revision,
-        .texts = {.before = arena_copy(arena, before), .after = arena_copy(arena, after)}};
+    if (patch_batch_is_full(batch) || !patch_batch_admits(batch, state))
+        return;
+    batch->files[batch->count++] =
+        (struct patch_batch_file){.key = arena_copy(&batch->arena, key), .revision = revision};
+    batch->size += key.size + state->size;
 }
 
-void patch_batch_compare(struct patch_batch *batch)
+enum err_code patch_batch_read(struct patch_batch *batch, struct client *client, struct err *err)
 {
-    struct text_pair *pairs[HUNKS_PAIRS_MAX];
-    size_t count = 0;
+    struct buf paths = {0};
+    struct history_result result;
+    kv_rev *revisions = ARENA_NEW_ARRAY(&batch->arena, kv_rev, batch->count);
     for (size_t i = 0; i < batch->count; i++) {
-        struct text_pair *texts = &batch->files[i].texts;
-        if (!bytes_equal(texts->before, texts->after) && !hunks_is_binary(texts->before) &&
-            !hunks_is_binary(texts->after))
-            pairs[count++] = texts;
+        history_edit_append(&(struct history_edit){.key = batch->files[i].key}, &paths);
+        revisions[i] = batch->files[i].revision;
     }
-    if (count > 1)
-        hunks_compute_all(pairs, count, &batch->arena);
+    struct history_query query = {.kind = HISTORY_CONTENTS,
+                                  .serializable = true,
+                                  .edits = buf_bytes(&paths),
+                                  .revisions = revisions,
+                                  .revision_count = batch->count};
+    enum err_code code = client_query_history(client, &query, &result, err);
+    buf_release(&paths);
+    for (size_t i = 0; !code && i < result.answer_count && i < batch->count; i++)
+        batch->files[i].content = arena_copy(&batch->arena, result.answers[i]);
+    batch->is_refused = code == ERR_INVALID || code == ERR_DENIED;
+    return batch->is_refused ? ERR_OK : code;
 }
 
-const struct text_pair *patch_batch_take(struct patch_batch *batch,
-                                         const struct file_change *change)
+bool patch_batch_take(struct patch_batch *batch, struct bytes key, kv_rev revision, struct buf *ret)
 {
     for (size_t i = batch->position; i < batch->count; i++) {
         const struct patch_batch_file *file = &batch->files[i];
-        if (file->before_revision != change->before_revision ||
-            file->after_revision != change->after_revision ||
-            !bytes_equal(file->key, change->difference.key))
+        if (file->revision != revision || !bytes_equal(file->key, key))
             continue;
         batch->position = i + 1;
         batch->taken_count++;
-        return &file->texts;
+        buf_assign(ret, file->content);
+        return true;
     }
-    return NULL;
+    return false;
 }
 
 void patch_batch_release(struct patch_batch *batch)

@@ -15,9 +15,8 @@
 struct risks {
     struct invocation *invocation;
     const struct change_list *plan;
-    const struct location *mount; /* where unpublished locks can be seen */
+    const struct location *mount; /* where unpublished locks can be seen; NULL: there are none */
     struct err *err;
-    bool has_published_locks;
     bool may_rename; /* then "before" need not describe the file that has the key now */
     size_t count;
     struct change_list *locked; /* not NULL: locked files are collected instead of reported */
@@ -52,17 +51,17 @@ static bool is_locked_in_mount(const struct risks *risks, struct bytes key)
  * the file to which key belongs in this way. A member that is alone does not publish its locks in
  * the store, so its mount is asked too. */
 static enum err_code check_locks(struct risks *risks, const struct history_difference *difference,
-                                 bool is_alone)
+                                 bool may_be_published)
 {
     struct bytes key = difference->key, stem = companion_stem(key);
     bool is_file = difference->before.exists && difference->before.meta.type == META_FILE;
     bool is_locked = false;
     uint64_t file_id = difference->before.exists ? difference->before.meta.file_id : 0;
     enum err_code code = ERR_OK;
-    if (risks->has_published_locks)
+    if (may_be_published)
         code = file_locks_protect(&risks->invocation->client, key,
                                   risks->may_rename ? NULL : &file_id, &is_locked, risks->err);
-    if (is_alone && !is_locked)
+    if (risks->mount && !is_locked)
         is_locked = (is_file && is_locked_in_mount(risks, key)) ||
                     (stem.size && is_locked_in_mount(risks, stem));
     if (is_locked && risks->locked)
@@ -138,28 +137,54 @@ static void warn_of_fragments(const struct risks *risks)
 
 /* ---- all risks ---- */
 
+/* Finds whether the member is alone, and its mount may hold locks. A publishing credential has no
+ * mount to ask. */
+static enum err_code may_have_unpublished_locks(struct client *client, bool *ret, struct err *err)
+{
+    const struct status_report *status;
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    *ret = false;
+    if (client->publisher)
+        return ERR_OK;
+    enum err_code code = client_call(client, &request, &response, err);
+    if (code || response.report->members != response.report->last_member)
+        return code;
+    code = client_read_status(client, &status, err);
+    *ret = !code && (!status_report_find(status, STATUS_LOCKS) ||
+                     status_report_number(status, STATUS_LOCKS) > 0);
+    return code;
+}
+
 static enum err_code check_all_locks(struct risks *risks)
 {
     const struct change_list *plan = risks->plan;
     struct client *client = &risks->invocation->client;
     struct location of_member = {0};
-    struct socket_response response;
-    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
-    /* A publishing credential may not list the members. */
-    enum err_code code =
-        client->publisher ? ERR_OK : client_call(client, &request, &response, risks->err);
-    if (code)
-        return code;
-    bool is_alone = client->publisher || response.report->members == response.report->last_member;
-    risks->mount = &risks->invocation->location;
-    if (is_alone && !risks->mount->mountpoint && location_of_socket(client->path, &of_member))
+    struct arena arena = {0};
+    struct bytes *keys = ARENA_NEW_ARRAY(&arena, struct bytes, plan->count);
+    bool *may_be_published = ARENA_NEW_ARRAY(&arena, bool, plan->count);
+    bool asks_mount, has_published = false;
+    size_t count = 0;
+    enum err_code code = may_have_unpublished_locks(client, &asks_mount, risks->err);
+    risks->mount = asks_mount ? &risks->invocation->location : NULL;
+    if (asks_mount && !risks->mount->mountpoint && location_of_socket(client->path, &of_member))
         risks->mount = &of_member;
-    code = file_locks_exist(client, &risks->has_published_locks, risks->err);
+    if (!code)
+        code = file_locks_exist(client, &has_published, risks->err);
+    for (size_t i = 0; i < plan->count; i++) {
+        keys[count] = plan->items[i].difference.key;
+        may_be_published[count] = has_published;
+        count += !plan->items[i].difference.is_directory;
+    }
+    if (has_published)
+        code = file_locks_rule_out(client, keys, count, may_be_published, risks->err);
     for (size_t i = 0; i < plan->count && code == ERR_OK; i++)
         if (!plan->items[i].difference.is_directory)
-            code = check_locks(risks, &plan->items[i].difference, is_alone);
+            code = check_locks(risks, &plan->items[i].difference, *may_be_published++);
     risks->mount = NULL;
     location_release(&of_member);
+    arena_release(&arena);
     return code;
 }
 

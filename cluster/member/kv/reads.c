@@ -204,6 +204,8 @@ static bool is_long_query(const struct history_query *query)
     case HISTORY_ERASE_PLAN:
     case HISTORY_ERASE_SEARCH:
     case HISTORY_ERASE_FOUND_PLAN:
+    case HISTORY_CONTENTS:
+    case HISTORY_LOCKS:
         return true;
     case HISTORY_PINS:
     case HISTORY_FEED:
@@ -237,7 +239,12 @@ static void serve(struct reads *reads, struct kv_request *request)
     bool point =
         request->kind != KV_LIST && !(request->kind == KV_RANGE && request->range.range_end.size);
     if (is_long(common->store, request) || (!point && now < reads->slow_until_ns)) {
-        read_submit(reads, request, wall, READ_SHORT_STEPS);
+        /* A full page of history exceeds READ_SHORT_STEPS, and that attempt would be wasted. So a
+         * query takes the place of the long read at once if nobody else wants it. */
+        bool is_the_long_one = request->kind == KV_HISTORY_QUERY && !reads->has_lengthy &&
+                               list_is_empty(&reads->lengthy);
+        reads->has_lengthy |= is_the_long_one;
+        read_submit(reads, request, wall, is_the_long_one ? 0 : READ_SHORT_STEPS);
         return;
     }
     size_t size;
