@@ -59,6 +59,9 @@ void event_poll_start(struct event_loop *loop, struct event_poll *poll);
  * iteration of the loop. Returns false if the loop has other work, does not spin, or has not polled
  * for 200 µs. */
 bool event_loop_linger(struct event_loop *loop);
+/* Lets the loop sleep at once. Call it if the next event needs this very core: polling would only
+ * delay it, and each yield may give a time slice to a third program. */
+void event_loop_end_spin(struct event_loop *loop);
 void event_poll_stop(struct event_poll *poll); /* can be repeated */
 
 /* Embedded in its owner, who stops it before it is freed. */

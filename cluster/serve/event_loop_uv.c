@@ -170,6 +170,11 @@ bool event_loop_linger(struct event_loop *loop)
     return now - spin->hit_ns < SPIN_STAY_NS && spin_yield(spin, now);
 }
 
+void event_loop_end_spin(struct event_loop *loop)
+{
+    loop->spin.until_ns = 0;
+}
+
 static void worker_wake(void *context)
 {
     struct event_loop *loop = context;

@@ -16,6 +16,7 @@ enum {
     NOTIFY_POLL = 1,
     NOTIFY_INVAL_INODE = 2,
     NOTIFY_INVAL_ENTRY = 3,
+    NOTIFY_STORE = 4,
     NOTIFY_RESEND = 7,
     NOTIFY_PRUNE = 9,
     EXPIRE_ONLY = 1,
@@ -207,6 +208,19 @@ int device_invalidate_page(int fd, uint64_t node, uint64_t offset)
 {
     const int64_t range[] = {(int64_t)node, (int64_t)offset, 1};
     return notify(fd, NOTIFY_INVAL_INODE, range, ARRAY_COUNT(range));
+}
+
+int device_store(int fd, uint64_t node, struct bytes content)
+{
+    struct {
+        struct out_header header;
+        uint64_t node, offset;
+        uint32_t size, unused;
+    } note = {.header = {(uint32_t)(sizeof(note) + content.size), NOTIFY_STORE, 0},
+              .node = node,
+              .size = (uint32_t)content.size};
+    struct iovec parts[] = {{&note, sizeof(note)}, {(void *)content.data, content.size}};
+    return writev(fd, parts, ARRAY_COUNT(parts)) < 0 ? errno : 0;
 }
 
 int device_expire(int fd, uint64_t parent, struct bytes name)

@@ -37,6 +37,8 @@ int device_resend(int fd);
 int device_wake_poll(int fd, uint64_t poll_id);
 int device_invalidate(int fd, uint64_t node, bool with_pages);
 int device_invalidate_page(int fd, uint64_t node, uint64_t offset);
+/* Puts the content of a file into the page cache, from offset 0. */
+int device_store(int fd, uint64_t node, struct bytes content);
 /* Makes the kernel look up a name again at its next use. From Linux 6.2 on it is not dropped for
  * that: what is mounted there stays, and so does a working directory. */
 int device_expire(int fd, uint64_t parent, struct bytes name);

@@ -32,7 +32,7 @@ void follow_init(struct follow *follow, const struct follow_door *door)
 static void look(struct follow *follow)
 {
     int core = follow->door->core_of(follow->thread);
-    bool together = core == follow->door->own_core();
+    bool together = follow->is_together = core == follow->door->own_core();
     if (together)
         follow->due = FOLLOW_DUE_MIN;
     else if (follow->due < FOLLOW_DUE_MAX)
@@ -47,6 +47,7 @@ void follow_request(struct follow *follow, pid_t thread)
         return;
     if (thread != follow->thread) {
         follow->thread = thread;
+        follow->is_together = false;
         follow->count = 0;
         follow->due = FOLLOW_DUE_MIN;
     }

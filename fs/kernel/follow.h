@@ -31,6 +31,7 @@ struct follow {
     const struct follow_door *door;
     pid_t thread;
     uint32_t count, due;
+    bool is_together;                   /* the last look has found that thread on this core */
 };
 
 const struct follow_door *follow_system(void);

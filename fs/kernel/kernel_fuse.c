@@ -608,6 +608,9 @@ static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
     case KERNEL_NOTE_PAGE:
         error = device_invalidate_page(fd, note->node, note->offset);
         break;
+    case KERNEL_NOTE_STORE:
+        error = device_store(fd, note->node, note->name);
+        break;
     case KERNEL_NOTE_POLL:
         error = device_wake_poll(fd, note->node);
         break;
@@ -840,6 +843,11 @@ bool kernel_readable(struct kernel *kernel)
         }
     }
     return !fuse_session_exited(door->session);
+}
+
+bool kernel_shares_core(struct kernel *kernel)
+{
+    return container_of(kernel, struct kernel_fuse, kernel)->follow.is_together;
 }
 
 void kernel_unmount(struct kernel *kernel)

@@ -297,7 +297,7 @@ bool content_load(struct fs_op *op, struct image *image, op_step step)
     load->content = content;
     content->references++;
     content_prepare_read(content, &op->task, content->mod_revision);
-    if (op->request.kind == KERNEL_READ)        /* each caller returns at once on true */
+    if (op->request.kind == KERNEL_READ || op->node->kind == NODE_PAST) /* each caller returns at once on true */
         op_submit_read(op, load_on_read);
     else
         op_submit(op, load_on_read);

@@ -513,6 +513,8 @@ static void on_readable(struct event_poll *poll)
             mount_stop(mount, !is_mounted(mount)); /* unmounted from outside, or only aborted */
             return;
         }
+        if (kernel_shares_core(mount->kernel))
+            event_loop_end_spin(mount->events);
     } while (mount->fs->requests != before && poll->handle && event_loop_linger(mount->events));
 }
 

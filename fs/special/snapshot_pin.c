@@ -23,7 +23,9 @@ static void lookup_on_found(struct fs_op *op, enum err_code code)
     kv_rev revision = is_found ? result->pins[0].revision : 0;
     if (is_found && op->snapshot.has_barrier) {
         fs->past.pin.thread = op->request.pid;
+        fs->past.pin.folder = op->node->id;
         fs->past.pin.revision = revision;
+        fs->past.pin.newest = op->task.kv.revision;
         fs->past.pin.at_ms = op->received_ns / NS_PER_MS;
     }
     if (code != ERR_OK)
@@ -46,15 +48,27 @@ static void lookup_start(struct fs_op *op, bool has_barrier)
     snapshot_query(op, &query, lookup_on_found);
 }
 
+/* Returns true if op asks for the pin that was found last, and the store has not changed since. */
+static bool is_repeated(const struct fs_op *op)
+{
+    struct fs *fs = op->task.fs;
+    return op->node->id == fs->past.pin.folder &&
+           node_find(&fs->nodes, op->node, NODE_PAST, STEP_COMPONENT, op->request.name,
+                     fs->past.pin.revision) &&
+           kv_is_current(fs->kv, fs->past.pin.newest, fs->options.reads == FS_READS_LEASE);
+}
+
 void snapshot_pin_lookup(struct fs_op *op)
 {
     const struct fs *fs = op->task.fs;
     bool is_walking = op->request.pid > 0 && op->request.pid == fs->past.pin.thread &&
                       fs_now_ms() - fs->past.pin.at_ms < BARRIER_SHARED_MS;
-    if (past_access_allows_pins(op))
-        lookup_start(op, !is_walking);
-    else
+    if (!past_access_allows_pins(op))
         op_answer_errno(op, ENOENT);
+    else if (is_repeated(op))
+        snapshot_answer(op, fs->past.pin.revision);
+    else
+        lookup_start(op, !is_walking);
 }
 
 /* name_error is the response to a name that no pin can have. */

@@ -119,6 +119,7 @@ enum kernel_note_kind {
     KERNEL_NOTE_ATTR,  /* forget node's attributes, never its data; does not block */
     KERNEL_NOTE_PAGES, /* write back and drop node's pages; may block */
     KERNEL_NOTE_PAGE,  /* the same for the page at offset; blocks only while that is in use */
+    KERNEL_NOTE_STORE, /* name is the content of node; blocks only while one of its pages is being read */
     KERNEL_NOTE_PRUNE, /* forget the nodes whose ids are in name, and perhaps others, unless they are in use; may block */
     KERNEL_NOTE_POLL   /* wake who waits in a POLL of an earlier daemon; node is its poll_id */
 };
@@ -207,6 +208,8 @@ void kernel_leave(struct kernel *kernel);
 int kernel_fd(struct kernel *kernel);       /* to be polled for reading */
 /* Takes up to a bounded number of requests. False when the mount has ended (unmounted or aborted). */
 bool kernel_readable(struct kernel *kernel);
+/* Returns true if the recent requests have come from one thread, which runs on the core of the calling thread. */
+bool kernel_shares_core(struct kernel *kernel);
 /* Unmounts, after which the fd ends. Requests in flight may still be answered. A resumed mount is
  * only disconnected. */
 void kernel_unmount(struct kernel *kernel);
