@@ -12,6 +12,8 @@
 
 #include "fs/sync/flusher.h"
 #include "fs/sync/folder_visit.h"
+#include "proto/base/arena.h"
+#include "proto/base/hash_table.h"
 #include "proto/base/check.h"
 #include "proto/base/file_io.h"
 #include "proto/base/limits.h"
@@ -329,41 +331,33 @@ enum err_code objects_flush(struct objects *objects, struct err *err)
 
 /* ---- collecting ---- */
 
-static int compare_digests(const void *left, const void *right)
-{
-    return memcmp(left, right, FILE_DIGEST_SIZE);
-}
+struct collection {
+    /* The used objects, by the first 64 bits of their digests. An unused one that shares these bits
+     * would only stay on the disk. */
+    struct hash_table used;
+    int error; /* of the first removal that has failed */
+};
 
-/* Returns the sorted digests that the sets use. The sets are similar, so each adds only the entries
- * in which it differs from the one before. */
-static struct buf list_used(struct file_set *const *sets, size_t count)
+/* The sets are similar, so each adds only the entries in which it differs from the one before. */
+static void add_used(struct file_set *const *sets, size_t count, struct arena *arena,
+                     struct hash_table *ret)
 {
-    struct buf used = {0};
-    buf_reserve(&used, FILE_DIGEST_SIZE);
     for (size_t i = 0; i < count; i++) {
         struct file_set_diff diff = {.from = i ? sets[i - 1] : NULL, .to = sets[i]};
         while (file_set_diff_next(&diff))
-            if (diff.after)
-                buf_append(&used, bytes_of(&diff.after->digest, FILE_DIGEST_SIZE));
+            if (diff.after && !hash_table_find(ret, get_le64(diff.after->digest.bytes)))
+                hash_table_insert(ret, ARENA_NEW(arena, struct hash_link),
+                                  get_le64(diff.after->digest.bytes));
     }
-    qsort(used.data, used.size / FILE_DIGEST_SIZE, FILE_DIGEST_SIZE, compare_digests);
-    return used;
 }
-
-struct collection {
-    struct buf used;
-    int error; /* of the first removal that has failed */
-};
 
 static int remove_unused(void *context, int folder, const char *name)
 {
     struct collection *collection = context;
-    const struct buf *used = &collection->used;
     struct file_digest digest = {0};
     bool is_object = hex_parse(name, digest.bytes, FILE_DIGEST_SIZE);
     bool is_kept =
-        name[0] == '.' || (is_object && bsearch(&digest, used->data, used->size / FILE_DIGEST_SIZE,
-                                                FILE_DIGEST_SIZE, compare_digests));
+        name[0] == '.' || (is_object && hash_table_find(&collection->used, get_le64(digest.bytes)));
     if (!is_kept && unlinkat(folder, name, 0) != 0 && !collection->error)
         collection->error = errno;
     return 0;
@@ -372,9 +366,12 @@ static int remove_unused(void *context, int folder, const char *name)
 enum err_code objects_collect(struct objects *objects, struct file_set *const *sets, size_t count,
                               struct err *err)
 {
-    struct collection collection = {.used = list_used(sets, count)};
+    struct collection collection = {0};
+    struct arena arena = {0};
+    add_used(sets, count, &arena, &collection.used);
     int error = folder_visit(AT_FDCWD, objects->path, remove_unused, &collection);
-    buf_release(&collection.used);
+    hash_table_release(&collection.used);
+    arena_release(&arena);
     if (error == ENOENT)
         return ERR_OK;
     error = error ? error : collection.error;
