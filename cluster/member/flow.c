@@ -78,6 +78,18 @@ static void trace_ready(const struct common *common, const struct raft_ready *re
               ready->committed[ready->committed_count - 1].index);
 }
 
+/* A leader's only request waits for nothing but its apply once it is committed. Its response then
+ * leaves before the followers are told of the commit, which saves it two writes to the network. New
+ * entries never wait like this. */
+static void choose_order(struct flow *flow, const struct raft_ready *ready)
+{
+    if (ready->entry_count)
+        flow->transport->is_held = false;
+    else if (ready->committed_count && !flow->common->is_alone &&
+             raft_role(flow->common->raft) == RAFT_LEADER && proposer_busy(flow->proposer) == 1)
+        flow->transport->is_held = true;
+}
+
 /* Hands out all that the core has ready. */
 static void hand_out(struct flow *flow)
 {
@@ -88,6 +100,7 @@ static void hand_out(struct flow *flow)
         if (common_failed(common, raft_ready(common->raft, &ready)) != ERR_OK)
             return;
         trace_ready(common, &ready);
+        choose_order(flow, &ready);
         /* The leader has changed. Large messages that still wait for a slow link are useless
          * now, and those of the old leader would delay the election, so they are dropped. */
         if (ready.has_soft_state && ready.soft_state.leader != common->leader && common->peers)

@@ -150,6 +150,8 @@ bool node_turn(struct node *node)
     if (*fault == ERR_OK)
         more |= end(node, now);
     transport_flush(&node->transport);
+    more |= node->transport.is_held;
+    node->transport.is_held = false;
     return more;
 }
 
