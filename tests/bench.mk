@@ -91,6 +91,11 @@ EXTRA_DIST += tests/bench/bench_client.sh
 bench-client: concordfs
 	@$(isolated) --network bash $(srcdir)/tests/bench/bench_client.sh
 
+EXTRA_DIST += tests/bench/bench_copy.sh tests/bench/bench_instructions.sh
+.PHONY: bench-copy bench-instructions
+bench-copy bench-instructions: concordfs
+	@$(isolated) --network bash $(srcdir)/tests/bench/$$(echo $@ | tr - _).sh
+
 EXTRA_DIST += tests/bench/bench_backup.sh
 .PHONY: bench-backup
 bench-backup: concordfs tests/script/many

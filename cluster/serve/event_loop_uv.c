@@ -24,7 +24,8 @@
  *     computes there, and spinning is given up as after those misses: a sleeping loop would be
  *     woken ahead of that thread.
  *   - If a yield takes a whole time slice, each further one may hold up every request. Spinning
- *     then pauses, and for longer if that recurs soon. */
+ *     then pauses, and for longer if that recurs soon.
+ *   - A mount ends the spin at once if its caller runs on the same core. */
 #define SPIN_NS 50000
 #define SPIN_SLICE_NS NS_PER_MS
 #define SPIN_PAUSE_MIN_NS (20 * NS_PER_MS)

@@ -20,7 +20,9 @@
  * (fs/tree/access.h). It costs two or three local lookups per path component.
  *
  * A pin outlives the history that has the last permissions of removed files. So only root and the
- * member's user may access it, and only its own modes apply, which the kernel checks.
+ * member's user may access it, and only its own modes apply, which the kernel checks. As with a
+ * closed folder on a local disk, a process of another user that is inside already, through its
+ * working directory or a bind mount, can use what the kernel has cached. It can open nothing.
  *
  * The check reads state after the mount's read barrier, so a mount with strict reads needs a quorum
  * for it. Some requests share the barrier of an earlier one (fs/tree/barrier.h).

@@ -10,14 +10,16 @@
  * Attributes are those of the past, modes and owners included, so that a copy restores them. What is closed today
  * is closed in the past as well: past_access.h decides that for each LOOKUP, GETATTR, OPEN, OPENDIR and READLINK.
  *
- * The kernel caches contents for good, because it asks for an OPEN before it shows them. Its caches of names and
+ * The kernel caches contents for good, because it asks for an OPEN before it shows them; the first OPEN of a small
+ * file brings the content along (fs/request/op_open.c). Its caches of names and
  * attributes are shared by all users. So it believes attributes only during the walk that brought them, and a listing
  * brings none along. Names of directories are cached for good. Those of files and links are not: statx(2) and
  * readlink(2) can answer from caches without a request, and the LOOKUP comes before. (A refused LOOKUP unhashes the
  * cached name. For a directory that would break the getcwd(2) of others.)
  *
  * The exception is a public directory: OPENDIR has found that every user may search it. Its names and their attributes
- * are cached as long as attributes of the live tree. The next change of the store ends that (cache_on_change). */
+ * are cached as long as attributes of the live tree. The next change of the store ends that (cache_on_change). Each
+ * directory of a pin counts as public, because every path to it passes the pin's name, which is never cached. */
 #ifndef FS_SNAPSHOT_H
 #define FS_SNAPSHOT_H
 

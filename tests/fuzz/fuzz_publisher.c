@@ -3,6 +3,7 @@
 #include "cluster/fleet/publish_guard.h"
 #include "cluster/fleet/report_table.h"
 #include "cluster/fleet/rollout/guard_record.h"
+#include "proto/history_edit.h"
 #include "proto/rollout_pause.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -26,7 +27,11 @@ static void try_guard(const struct publish_request *request, struct arena *arena
               bytes_starts_with(range->key, BYTES_LITERAL(KV_META_PREFIX "/app/")) ||
               bytes_starts_with(range->key, BYTES_LITERAL(KV_DIR_PREFIX "/app/")) ||
               bytes_equal(range->key, BYTES_LITERAL(KV_DIR_PREFIX "/app")));
-    if (guard.access == GUARD_HISTORY)
+    bool has_paths = guard.query.kind == HISTORY_CONTENTS || guard.query.kind == HISTORY_LOCKS;
+    struct cursor paths = cursor_of(guard.query.edits);
+    for (struct history_edit path; has_paths && history_edit_next(&paths, &path);)
+        CHECK(bytes_starts_with(path.key, publisher.prefix));
+    if (guard.access == GUARD_HISTORY && !has_paths)
         CHECK(publisher_covers_scope(&publisher, &guard.query.scope));
     if (guard.access == GUARD_PIECE)
         /* The file to which the chunk must belong was never read, so no chunk is permitted. */

@@ -23,6 +23,9 @@ def tree(w: World, n: int) -> None:
     w.row("grep -r", LINEAR, "grep -rc value m/t")
     w.row("rsync in, no changes", LINEAR, "rsync -a local/ m/t/")
     w.row("cp -a out of a snapshot", LINEAR, f"cp -a m/.snapshot/{full}/t out; rm -r out")
+    w.sh("$P pin kept m/t")
+    w.row("cp -a out of a pin", LINEAR, "cp -a m/t/.snapshot/kept out; rm -r out")
+    w.sh("$P pin --delete kept m/t")
     w.row("rsync out of a snapshot", LINEAR, f"rsync -a m/.snapshot/{full}/t/ out/")
     w.row("rsync again, from the next snapshot", LINEAR, 'echo >m/small/c; rsync -a "$(cat m/.fs/now)"/t/ out/')
     w.row("ls .snapshot", FLAT, "ls m/t/.snapshot", 3)
@@ -199,7 +202,7 @@ def tools(w: World, n: int) -> None:
     w.row("git checkout that changes a tenth", LINEAR, "git -C m/g checkout -q one")
     restic = f"RESTIC_PASSWORD=x restic --no-cache --repo {w.folder}"
     w.sh(f"{restic}/empty init; cp -a m/t copy; $P pin kept m/t")
-    slow = Limit(4, "restic walks each path four times, and the kernel may not cache the names of a pin")
+    slow = Limit(4, "restic walks each path four times, and the kernel may not cache the name of a pin")
     for source, path, limit in ("a snapshot", "$(cat m/.fs/now)/t", Limit(4)), ("a pin", "m/t/.snapshot/kept", slow):
         w.sh("rm -rf ours theirs; cp -a empty ours; cp -a empty theirs")
         for turn in "first", "second":

@@ -68,6 +68,12 @@ def scanning_rows(w: World, kinds: dict[str, str], mode: int = 0o755) -> None:
 
 @group(FILES, "files to publish")
 def publish(w: World, n: int) -> None:
+    def round_trips(name: str, command: str) -> None:
+        """Each response is a round trip. Pages of a thousand files add a few dozen."""
+        member = w.daemons()["m"]
+        writes = field(member, "io", "syscw")
+        w.sh(command)
+        w.count(f"{name}: writes of the member, plus 100", FLAT, field(member, "io", "syscw") - writes + 100)
     start(w)
     make_tree("local", n)
     w.sh("umask 077; $P host invite ci --data m --prefix /app/ --publish >credential\n"
@@ -80,11 +86,7 @@ def publish(w: World, n: int) -> None:
     w.row("publish --join", LINEAR, remote, 3)
     for name in "publish, one change", "publish --join":
         w.compare(name, "rsync -ac", RSYNC, "rsync -ac local/ copy/", 4)
-    # Each response is a round trip. Pages of a thousand files add a few dozen.
-    member = w.daemons()["m"]
-    writes = field(member, "io", "syscw")
-    w.sh(remote)
-    w.count("publish --join: writes of the member, plus 100", FLAT, field(member, "io", "syscw") - writes + 100)
+    round_trips("publish --join", remote)
     w.row("publish --dry-run, read-only", LINEAR, f"{EDIT}; $P publish --join read-only --dry-run local /app", 2)
     w.sh("mkdir local/paused; $P publish local m/app; $P rollout pause m/app/paused -m incident")
     w.row("publish --join, above a pause", LINEAR, remote, 2)
@@ -94,6 +96,12 @@ def publish(w: World, n: int) -> None:
     w.sh("$P rollout resume m/app/paused; $P publish local m/app")
     w.sh("sed -i s/option_5/five/ local/*/*[05]0.conf")
     w.row("publish, 2 % changed", LINEAR, "$P publish local m/app")
+    w.sh("sed -i s/option_6/six/ local/*/*[02468]0.conf")
+    round_trips("publish --join --dry-run, 5 % changed", "$P publish --join credential --dry-run local /app")
+    w.sh("mkdir b; umask 077; $P member invite --data m >member\n"
+         "$P mount --data b.data --name b --join member --listen 127.0.0.1:2381 b")
+    round_trips("publish --join of these, beside a lock", "flock m/probe/file $P publish --join credential local /app")
+    w.sh("$P member remove --data m b")
     # The three lists of the history read the whole of each command that they show.
     web_rows(w, {"status": FLAT, "files?path=/app/": FLAT, "download?path=/app/changed": FLAT,
                  "diff?path=/app/&revision=now": LINEAR, "log?path=/app/": LINEAR, "commands?path=/app/": LINEAR,
@@ -175,6 +183,10 @@ def rollouts(w: World, n: int) -> None:
     w.count("the quota of a rollout", FLAT.known(PINS_ALL), quota_kib() - quota, "KiB")
     w.row("rollout status", FLAT, "$P rollout status m/app", 3)
     w.row_of_each(hosts, "a rollout that fails", FLAT, bad, 2)
+    w.sh("$P rollout set m/app --steps 99%,100% --bake 1h; rm local/bad; sed -i s/option_5/five/ local/*/*\n"
+         "$P publish local m/app; timeout 300 bash -c 'until $P rollout status m/app | grep baking; do sleep 0.5; done'\n"
+         f"{REST}")
+    w.row_of_each(hosts, "going back from a change of all files", LINEAR, f"$P rollout abort m/app; {WAIT}; {REST}")
 
 
 @group(300, "new files at once")

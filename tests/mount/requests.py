@@ -42,9 +42,9 @@ COUNTS = {
     "alone": [6, 1, 0, 2, 8, 1, 7, 6, 10, 10, 3, 1],
     "follower": [6, 1, 0, 5, 11, 1, 8, 6, 10, 11, 5, 3],
     "client": [5, 1, 0, 2, 7, 1],
-    "snapshot": [4, 1, 0, 2, 5, 1],
-    "pin": [4, 1, 0, 5, 7, 1],
-    "follower-snapshot": [4, 1, 0, 3, 6, 1],
+    "snapshot": [3, 1, 0, 2, 5, 1],
+    "pin": [3, 1, 0, 2, 5, 1],
+    "follower-snapshot": [3, 1, 0, 3, 6, 1],
 }
 KERNEL = "7.3."  # on which they were counted
 

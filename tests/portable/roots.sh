@@ -158,7 +158,7 @@ check_member() {
     done
 
     say "$system: missing programs are named"
-    fails_with 'cannot run "diff" (package diffutils)' inside env PATH=/usr/local/bin concordfs log -p /mnt/fstab/file
+    ends 0 inside env PATH=/usr/local/bin concordfs log -p /mnt/fstab/file
     chmod 777 "$root/mnt/user" "$root/tmp"
     as_alice() { timeout "$WAIT_S" nsenter --mount --target "$holder" --setuid 1234 --setgid 1234 /usr/local/bin/concordfs "$@"; }
     fails_with 'install the package fuse3' as_alice mount --data /tmp/alice /mnt/user

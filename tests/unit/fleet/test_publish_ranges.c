@@ -1,5 +1,6 @@
 /* What a publishing credential gets of a range of files: the guard in front of a real store. */
 #include "cluster/fleet/publish_guard.h"
+#include "proto/history_edit.h"
 #include "tests/unit/history/fixture.h"
 
 #define T bytes_of_text
@@ -201,6 +202,31 @@ static void a_range_omits_the_content_of_a_huge_file(void **state)
     buf_release(&list);
 }
 
+static enum err_code try_paths(struct tree *tree, enum history_query_kind kind, const char *last)
+{
+    const struct publisher publisher = {.prefix = B("/app/")};
+    struct publish_guard guard = {.publisher = &publisher, .arena = &tree->arena};
+    struct buf paths = {0};
+    history_edit_append(&(struct history_edit){.key = B("/app/a")}, &paths);
+    history_edit_append(&(struct history_edit){.key = T(last)}, &paths);
+    const struct publish_request request = {
+        .request = {.kind = SOCKET_HISTORY_QUERY,
+                    .query = {.kind = kind, .edits = buf_bytes(&paths)}}};
+    enum err_code code = publish_guard_admit(&guard, &request, &tree->err);
+    buf_release(&paths);
+    return code;
+}
+
+static void each_path_of_a_query_must_be_in_the_prefix(void **state)
+{
+    static const char *const refused[] = {"", "/app", "/app.old", "/z", (KV_META_PREFIX "/z")};
+    for (enum history_query_kind kind = HISTORY_CONTENTS; kind <= HISTORY_LOCKS; kind++) {
+        assert_ok(try_paths(*state, kind, "/app/b"));
+        for (size_t i = 0; i < ARRAY_COUNT(refused); i++)
+            assert_err(try_paths(*state, kind, refused[i]), DENIED);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +238,7 @@ int main(void)
         TEST(an_old_revision_shows_what_was_in_the_prefix_then),
         TEST(a_response_is_bounded_whatever_the_request_says),
         TEST(a_range_omits_the_content_of_a_huge_file),
+        TEST(each_path_of_a_query_must_be_in_the_prefix),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,6 +60,10 @@ static void goes_to_the_only_caller(void **state)
     ask(*state, 7, FOLLOW_DUE_MAX);
     assert_int_equal(moves, 1);                 /* together */
     assert_true(looks > 2);
+    const struct follow *follow = *state;
+    assert_true(follow->is_together);
+    ask(*state, 8, 1);
+    assert_false(follow->is_together);
 }
 
 static void not_to_callers_that_take_turns(void **state)

@@ -1,4 +1,7 @@
 /* Notes, times, the log of a folder, and pages of differences. */
+#include <inttypes.h>
+
+#include "proto/history_edit.h"
 #include "tests/unit/history/fixture.h"
 
 static struct note note_of_newest(struct tree *tree, const char *key)
@@ -247,6 +250,76 @@ static void a_page_of_differences_begins_after_any_key(void **state)
     }
 }
 
+/* Sends request with the keys, and checks its answers. expected has a "|" after each. */
+static void check_answers(struct tree *tree, struct history_query request, const char *const *keys,
+                          size_t count, const char *expected)
+{
+    struct buf paths = {0}, text = {0};
+    for (size_t i = 0; i < count; i++)
+        history_edit_append(&(struct history_edit){.key = bytes_of_text(keys[i])}, &paths);
+    request.edits = buf_bytes(&paths);
+    struct history_result result = query(tree, request);
+    for (size_t i = 0; i < result.answer_count; i++) {
+        struct bytes answer = result.answers[i];
+        buf_append(&text, answer.size > 8 ? B("long") : answer);
+        buf_append_u8(&text, '|');
+    }
+    buf_append_u8(&text, 0);
+    assert_string_equal(text.data, expected);
+    buf_release(&paths);
+    buf_release(&text);
+}
+
+static void contents_are_read_at_their_own_revisions(void **state)
+{
+    static const char *const keys[] = {"/d/f", "/d/f", "/d/none", "/d/f", "/d/large"};
+    struct tree *tree = *state;
+    assert_ok(put_file(tree, "/d/f", B("old")));
+    kv_rev old = newest(tree), pinned = pin(tree, "/d", "kept");
+    assert_ok(put_file(tree, "/d/f", B("new")));
+    assert_ok(put_large(tree, "/d/large", B("chunk")));
+    const kv_rev revisions[] = {newest(tree), old, old, pinned, newest(tree)};
+    struct history_query request = {
+        .kind = HISTORY_CONTENTS, .revisions = revisions, .revision_count = ARRAY_COUNT(keys)};
+    check_answers(tree, request, keys, ARRAY_COUNT(keys), "new|old||old|chunk|");
+    compact_all(tree);
+    check_answers(tree, request, keys, ARRAY_COUNT(keys), "new|||old|chunk|");
+    assert_ok(pin_action(tree, HISTORY_UNPIN, "/d", "kept"));
+    request.revision_count = 4;
+    check_answers(tree, request, keys, ARRAY_COUNT(keys), "new||||");
+}
+
+static void a_result_of_contents_is_bounded(void **state)
+{
+    static const char *const keys[] = {"/f", "/f", "/f", "/f", "/f"};
+    static const uint8_t content[CLIENT_CHUNK_BYTES];
+    struct tree *tree = *state;
+    assert_ok(put_file(tree, "/f", bytes_of(content, sizeof content)));
+    kv_rev now = newest(tree);
+    const struct history_query request = {.kind = HISTORY_CONTENTS,
+                                          .revisions = (kv_rev[]){now, now, now, now, now},
+                                          .revision_count = ARRAY_COUNT(keys)};
+    check_answers(tree, request, keys, ARRAY_COUNT(keys), "long|long|long|");
+}
+
+static void a_lock_protects_its_file_and_the_companions(void **state)
+{
+    static const char *const keys[] = {"/db", "/db-wal", "/other", "/other-wal", "/none"};
+    const struct history_query request = {.kind = HISTORY_LOCKS};
+    struct tree *tree = *state;
+    char lock[64];
+    assert_ok(put_file(tree, "/db", B("1")));
+    assert_ok(put_file(tree, "/other", B("1")));
+    check_answers(tree, request, keys, ARRAY_COUNT(keys), "|||||");
+    struct history_result listing =
+        query(tree, (struct history_query){.kind = HISTORY_DIFF, .scope = scope_of("/db")});
+    (void)snprintf(lock, sizeof lock, KV_LOCK_PREFIX "%016" PRIx64 "/9",
+                   listing.differences[0].after.meta.file_id);
+    assert_ok(apply_op(
+        tree, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = bytes_of_text(lock), .lease = 9}}));
+    check_answers(tree, request, keys, ARRAY_COUNT(keys), "locked|locked||||");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +334,9 @@ int main(void)
         TEST(missed_events_cost_in_proportion_to_their_number),
         TEST(a_search_that_reaches_its_bound_can_be_continued),
         TEST(a_page_of_differences_begins_after_any_key),
+        TEST(contents_are_read_at_their_own_revisions),
+        TEST(a_result_of_contents_is_bounded),
+        TEST(a_lock_protects_its_file_and_the_companions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -83,6 +83,27 @@ static void test_another_pin_of_the_same_name(void **state)
     assert_int_not_equal(mount->attr.st_ino, ino);
 }
 
+/* A page stays locked until its READ is answered, so only the first OPEN may store the content. */
+static void test_the_first_open_stores_a_small_content(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/d/f", "pinned");
+    change_elsewhere(mount, HISTORY_PIN);
+    int64_t file = walk(mount, ROOT, "d/.snapshot/kept/f");
+    size_t stored = 0;
+    mount->kernel.note_count = 0;
+    assert_content(mount, ROOT, file, "pinned");
+    assert_content(mount, ROOT, file, "pinned");
+    assert_content(mount, ROOT, walk(mount, ROOT, "d/f"), "pinned");
+    for (size_t i = 0; i < mount->kernel.note_count; i++) {
+        const struct kernel_note *note = &mount->kernel.notes[i];
+        stored += note->kind == KERNEL_NOTE_STORE;
+        if (note->kind == KERNEL_NOTE_STORE)
+            assert_true(note->node == (uint64_t)file && note->name.size == strlen("pinned"));
+    }
+    assert_int_equal(stored, 1);
+}
+
 static void test_other_users(void **state)
 {
     struct sim_mount *mount = *state;
@@ -134,6 +155,8 @@ int main(void)
     const struct CMUnitTest tests[] = {WITH_HISTORY(test_a_pin_outlives_history),
                                        WITH_HISTORY(test_a_pin_belongs_to_one_folder),
                                        WITH_HISTORY(test_another_pin_of_the_same_name),
-                                       WITH_HISTORY(test_other_users), WITH_HISTORY(test_refusals)};
+                                       WITH_HISTORY(test_the_first_open_stores_a_small_content),
+                                       WITH_HISTORY(test_other_users),
+                                       WITH_HISTORY(test_refusals)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
