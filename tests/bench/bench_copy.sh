@@ -13,7 +13,12 @@ declare -A programs=([ours]=$program [baseline]=${BASELINE-})
 need_root
 need_fuse
 need_command bindfs
-trap 'kill "${loops[@]}" 2>/dev/null; umount -lq "$work"/mounts/*; clean_up' EXIT
+leave() { # STATUS
+    kill "${loops[@]}" 2>/dev/null
+    umount -lq "$work"/mounts/*
+    clean_up "$1"
+}
+trap 'leave $?' EXIT
 
 copy() { # NAME SOURCE
     local start=${EPOCHREALTIME/./}

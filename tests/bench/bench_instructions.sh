@@ -11,7 +11,11 @@ files=${FILES:-1000}
 need_root
 need_fuse
 need_command valgrind
-trap 'umount -lq "$work/mount"; clean_up' EXIT
+leave() { # STATUS
+    umount -lq "$work/mount"
+    clean_up "$1"
+}
+trap 'leave $?' EXIT
 
 count() { # NAME PROGRAM
     local pid profile=${PROFILE:-$work/profile}
