@@ -94,6 +94,19 @@ static void test_a_listing_of_the_past_serves_its_lookups(void **state)
     assert_int_equal(ask_name(mount, ROOT, KERNEL_LOOKUP, folder, "f"), -ENOENT);
 }
 
+static void test_a_pin_is_remembered_until_the_store_changes(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/d/f", "");
+    uint64_t snapshots = node_at(mount, "d/.snapshot");
+    assert_int_equal(ask_name(mount, ROOT, KERNEL_MKDIR, snapshots, "kept"), 0);
+    assert_int_equal(requests_of_walk(mount, "d/.snapshot/kept/f"), 0);
+    assert_int_equal(walk(mount, ROOT, "d/.snapshot/other"), -ENOENT);
+    assert_int_equal(walk(mount, ROOT, ".snapshot/kept"), -ENOENT);
+    assert_int_equal(ask_name(mount, ROOT, KERNEL_RMDIR, snapshots, "kept"), 0);
+    assert_int_equal(walk(mount, ROOT, "d/.snapshot/kept"), -ENOENT);
+}
+
 /* P1 looks the pin up with a quorum. Returns the result when thread does so right afterwards
  * without one, which succeeds only if it shares the barrier of the first lookup. */
 static int look_up_pin_again(struct sim_mount *mount, uint64_t snapshots, pid_t thread)
@@ -113,6 +126,7 @@ static void test_one_thread_shares_the_barrier_of_a_pin(void **state)
     kv_direct_other_put(&mount->direct, "/d/f", "");
     uint64_t snapshots = node_at(mount, "d/.snapshot");
     assert_int_equal(ask_name(mount, ROOT, KERNEL_MKDIR, snapshots, "kept"), 0);
+    mount->direct.status.alone = false; /* only a member with peers can lack a quorum */
     int result = -1;
     for (int i = 0; i < TRIES && result; i++)
         result = look_up_pin_again(mount, snapshots, P1);
@@ -132,6 +146,7 @@ int main(void)
         WITH_HISTORY(test_a_change_counts_before_it_is_observed),
         WITH_HISTORY(test_a_listing_is_read_once),
         WITH_HISTORY(test_a_listing_of_the_past_serves_its_lookups),
+        WITH_HISTORY(test_a_pin_is_remembered_until_the_store_changes),
         WITH_HISTORY(test_one_thread_shares_the_barrier_of_a_pin)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
