@@ -6,65 +6,39 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "proto/base/arena.h"
 #include "proto/base/file_io.h"
 #include "proto/base/hash.h"
+#include "proto/base/hash_table.h"
+#include "proto/base/list.h"
 #include "proto/base/mem.h"
 
-enum { FACT_STORED = 1 << 0, FACT_USED = 1 << 1 };
+struct cached_fact {
+    struct hash_link link;
+    bool is_stored, is_used;
+};
 
-/* A hash table with open addressing. A run looks up three facts for each file, so its speed is that
- * of the memory, and the table is kept small. */
 struct digest_cache {
     const char *folder;
     uint64_t seed;
-    uint64_t *hashes;
-    uint8_t *flags; /* 0: the slot is free */
-    size_t size;    /* 0, or a power of two that is above count */
-    size_t count, used_count, file_size;
+    struct hash_table facts;
+    struct arena arena;
+    size_t file_size, used_count;
 };
 
-/* Returns the slot of hash, or the free one that it would take. */
-static size_t find_slot(const struct digest_cache *self, uint64_t hash)
+static struct cached_fact *insert(struct digest_cache *self, uint64_t hash)
 {
-    size_t slot = hash & (self->size - 1);
-    while (self->flags[slot] && self->hashes[slot] != hash)
-        slot = (slot + 1) & (self->size - 1);
-    return slot;
-}
-
-static void set_flags(struct digest_cache *self, uint64_t hash, uint8_t flags)
-{
-    size_t slot = find_slot(self, hash);
-    self->count += !self->flags[slot];
-    self->used_count += (flags & ~self->flags[slot] & FACT_USED) != 0;
-    self->hashes[slot] = hash;
-    self->flags[slot] |= flags;
-}
-
-static void reserve(struct digest_cache *self, size_t count)
-{
-    struct digest_cache old = *self;
-    if (count + count / 2 < self->size)
-        return;
-    self->count = self->used_count = 0;
-    for (self->size = 1; self->size <= count + count / 2;)
-        self->size *= 2;
-    self->hashes = mem_xalloc(self->size * sizeof *self->hashes);
-    self->flags = mem_xzalloc(self->size);
-    for (size_t i = 0; i < old.size; i++)
-        if (old.flags[i])
-            set_flags(self, old.hashes[i], old.flags[i]);
-    free(old.hashes);
-    free(old.flags);
+    struct cached_fact *cached = ARENA_NEW(&self->arena, struct cached_fact);
+    hash_table_insert(&self->facts, &cached->link, hash);
+    return cached;
 }
 
 static void load(struct digest_cache *self)
 {
     struct buf file = {0};
     (void)file_io_load(self->folder, DIGEST_CACHE_NAME, &file);
-    reserve(self, file.size / sizeof(uint64_t));
     for (size_t offset = 0; offset + sizeof(uint64_t) <= file.size; offset += sizeof(uint64_t))
-        set_flags(self, get_le64(file.data + offset), FACT_STORED);
+        insert(self, get_le64(file.data + offset))->is_stored = true;
     self->file_size = file.size;
     buf_release(&file);
 }
@@ -86,9 +60,9 @@ static void forget(struct digest_cache *self)
 {
     if (!self)
         return;
-    free(self->hashes);
-    free(self->flags);
-    *self = (struct digest_cache){.folder = self->folder, .seed = self->seed};
+    hash_table_release(&self->facts);
+    arena_release(&self->arena);
+    self->file_size = self->used_count = 0;
 }
 
 void digest_cache_free(struct digest_cache *self)
@@ -114,32 +88,43 @@ static uint64_t hash_of(const struct digest_cache *self, struct digest_fact fact
     return hash_bytes(hash, bytes_of(fact.digest->bytes, FILE_DIGEST_SIZE));
 }
 
+/* Returns false if there is no such fact. */
+static bool mark_used(struct digest_cache *self, uint64_t hash)
+{
+    HASH_TABLE_FOR_HASH(link, &self->facts, hash) {
+        struct cached_fact *cached = container_of(link, struct cached_fact, link);
+        self->used_count += !cached->is_used;
+        cached->is_used = true;
+        return true;
+    }
+    return false;
+}
+
 bool digest_cache_has(struct digest_cache *self, struct digest_fact fact)
 {
-    uint64_t hash = self && self->count ? hash_of(self, fact) : 0;
-    bool is_known = self && self->count && self->flags[find_slot(self, hash)];
-    if (is_known)
-        set_flags(self, hash, FACT_USED);
-    return is_known;
+    return self && mark_used(self, hash_of(self, fact));
 }
 
 void digest_cache_add(struct digest_cache *self, struct digest_fact fact)
 {
-    if (!self)
+    if (!self || digest_cache_has(self, fact))
         return;
-    reserve(self, self->count + 1);
-    set_flags(self, hash_of(self, fact), FACT_USED);
+    insert(self, hash_of(self, fact))->is_used = true;
+    self->used_count++;
 }
 
 void digest_cache_save(struct digest_cache *self)
 {
     if (!self)
         return;
-    bool appends = self->file_size % sizeof(uint64_t) == 0 && self->count < 2 * self->used_count;
+    bool appends =
+        self->file_size % sizeof(uint64_t) == 0 && self->facts.count < 2 * self->used_count;
     struct buf hashes = {0};
-    for (size_t i = 0; i < self->size; i++)
-        if (self->flags[i] & FACT_USED && !(appends && self->flags[i] & FACT_STORED))
-            buf_append_le64(&hashes, self->hashes[i]);
+    HASH_TABLE_FOR_EACH(link, &self->facts) {
+        const struct cached_fact *cached = container_of(link, struct cached_fact, link);
+        if (cached->is_used && !(appends && cached->is_stored))
+            buf_append_le64(&hashes, link->hash);
+    }
     int fd = file_io_open(self->folder, DIGEST_CACHE_NAME,
                           O_WRONLY | O_CREAT | (appends ? O_APPEND : O_TRUNC));
     if (fd >= 0) {
