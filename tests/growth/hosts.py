@@ -2,6 +2,7 @@
 import itertools
 import json
 import os
+import signal
 import subprocess
 import time
 
@@ -246,5 +247,6 @@ def fleet(w: World, n: int) -> None:
         w.row("a rollout of three steps", LINEAR, f"{SAVE}; {WAIT}", 3)
         w.row("a rollout that fails on the last host", LINEAR, f"echo -n broken >m/app/changed; {fails(WAIT)}")
         wave_rows(w, n)
+        generator.send_signal(signal.SIGSTOP)  # or the row would count the handshakes of hosts that try again
         w.row("host revoke --group", LINEAR, "$P host revoke --data m --group web")
         generator.kill()
