@@ -228,10 +228,10 @@ struct history_query {
     uint32_t limit;     /* of a page: 1 to HISTORY_PAGE_MAX; 0: the maximum */
     struct bytes after; /* DIFF with has_after: the key of the previous result's last difference */
     bool has_after;
-    bool may_be_empty;   /* PLAN */
-    bool want_obstacles; /* PLAN: keys with a lease and erased files follow the differences */
-    struct bytes undone,
-        edits;              /* UNDO_PLAN; edits also PLAN, CONTENTS, LOCKS and those of erasures */
+    bool may_be_empty;      /* PLAN */
+    bool want_obstacles;    /* PLAN: keys with a lease and erased files follow the differences */
+    struct bytes undone;    /* UNDO_PLAN */
+    struct bytes edits;     /* PLAN, UNDO_PLAN, CONTENTS, LOCKS, and those of erasures */
     bool want_notes;        /* LOG. EFFECTS: the result has priors */
     unsigned tested_traits; /* LOG: enum history_trait, for history_point.absent_traits */
     struct bytes name;      /* PINS */

@@ -1,6 +1,9 @@
 /* What etcd refuses before it proposes: api/v3rpc/key.go, its rules and its texts; and what needs room. */
 #include "proto/kv.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "proto/base/limits.h"
 #include "proto/history.h"
 #include "proto/piece_edit.h"
@@ -25,6 +28,15 @@ void kv_prefix_end(struct buf *ret_end, struct bytes prefix)
         ret_end->data[size - 1]++;
     else
         buf_append_u8(ret_end, 0);
+}
+
+struct kv_range kv_range_of_locks(uint64_t file_id, struct arena *arena)
+{
+    char text[sizeof KV_LOCK_PREFIX + 17];
+    (void)snprintf(text, sizeof text, KV_LOCK_PREFIX "%016" PRIx64 "/", file_id);
+    struct bytes prefix = arena_copy(arena, bytes_of_text(text));
+    text[prefix.size - 1]++;
+    return (struct kv_range){.key = prefix, .range_end = arena_copy(arena, bytes_of_text(text))};
 }
 
 static enum err_code refuse(struct err *err, const char *text)

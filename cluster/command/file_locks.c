@@ -1,35 +1,30 @@
 #include "cluster/command/file_locks.h"
 
-#include <inttypes.h>
-
 #include "proto/base/limits.h"
 #include "proto/companion.h"
 #include "proto/history_edit.h"
 
-/* Finds whether the file with file_id has a published lock, or with file_id 0 whether any has. */
-static enum err_code find_locks(struct client *client, struct bytes key, uint64_t file_id,
+/* Finds whether there is a key in locks. key is the file that they belong to, if it is only one. */
+static enum err_code find_locks(struct client *client, struct bytes key, struct kv_range locks,
                                 bool *ret, struct err *err)
 {
-    struct buf prefix = {0}, end = {0};
-    buf_append(&prefix, BYTES_LITERAL(KV_LOCK_PREFIX));
-    if (file_id)
-        buf_append_format(&prefix, "%016" PRIx64 "/", file_id);
-    kv_prefix_end(&end, buf_bytes(&prefix));
     struct socket_response response;
-    struct socket_request request = {
-        .kind = SOCKET_RANGE,
-        .range = {.key = buf_bytes(&prefix), .range_end = buf_bytes(&end), .count_only = true},
-        .subject = key};
+    struct socket_request request = {.kind = SOCKET_RANGE, .range = locks, .subject = key};
+    request.range.count_only = true;
     enum err_code code = client_call(client, &request, &response, err);
     *ret = code == ERR_OK && response.result.range.total > 0;
-    buf_release(&prefix);
-    buf_release(&end);
     return code;
 }
 
 enum err_code file_locks_exist(struct client *client, bool *ret, struct err *err)
 {
-    return find_locks(client, BYTES_EMPTY, 0, ret, err);
+    struct buf end = {0};
+    struct bytes prefix = BYTES_LITERAL(KV_LOCK_PREFIX);
+    kv_prefix_end(&end, prefix);
+    struct kv_range all = {.key = prefix, .range_end = buf_bytes(&end)};
+    enum err_code code = find_locks(client, BYTES_EMPTY, all, ret, err);
+    buf_release(&end);
+    return code;
 }
 
 enum err_code file_locks_rule_out(struct client *client, const struct bytes *keys, size_t count,
@@ -85,6 +80,7 @@ enum err_code file_locks_protect(struct client *client, struct bytes key, const 
                                  bool *ret, struct err *err)
 {
     const struct bytes keys[] = {key, companion_stem(key)};
+    struct arena arena = {0};
     enum err_code code = ERR_OK;
     *ret = false;
     for (size_t i = 0; i < ARRAY_COUNT(keys) && keys[i].size && !code && !*ret; i++) {
@@ -94,7 +90,8 @@ enum err_code file_locks_protect(struct client *client, struct bytes key, const 
         else
             code = find_file_id(client, keys[i], &file_id, err);
         if (!code && file_id)
-            code = find_locks(client, keys[i], file_id, ret, err);
+            code = find_locks(client, keys[i], kv_range_of_locks(file_id, &arena), ret, err);
     }
+    arena_release(&arena);
     return code;
 }

@@ -1,6 +1,5 @@
 #include "cluster/fleet/publish_guard.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -273,12 +272,10 @@ enum err_code publish_guard_take_subject(struct publish_guard *guard, uint64_t o
     const struct kv_lookup *lookup = &guard->subject.lookup;
     const struct kv_name *file = &guard->subject.name;
     struct bytes key = bytes_of(lookup->directory.data, lookup->directory.size + lookup->name.size);
-    struct buf prefix = {0};
     struct meta meta;
     bool has_meta = meta_decode(file->meta, guard->arena, &meta) == ERR_OK;
-    buf_append_format(&prefix, KV_LOCK_PREFIX "%016" PRIx64 "/",
-                      meta_file_id(origin, key, file->create_revision, has_meta ? &meta : NULL));
-    guard->main.range = range_of_prefix(guard, keep(guard, &prefix));
+    uint64_t file_id = meta_file_id(origin, key, file->create_revision, has_meta ? &meta : NULL);
+    guard->main.range = kv_range_of_locks(file_id, guard->arena);
     guard->main.range.count_only = true;
     return ERR_OK;
 }

@@ -1,8 +1,5 @@
 #include "mvcc/history/answers.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "mvcc/history/compare.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/index/range.h"
@@ -17,9 +14,7 @@ static enum err_code read_content(const struct history_source *source, struct by
 {
     struct kv_range_result found;
     enum err_code code =
-        kv_is_pin(revision)
-            ? pins_check_exists(source->view, revision, source->newest, source->err)
-            : range_check_revision(revision, source->floor, source->newest, source->err);
+        pins_check_readable(source->view, revision, source->floor, source->newest, source->err);
     if (!code)
         code = range_read(source->view, &(struct kv_range){.key = key}, revision, source->arena,
                           &found, source->err);
@@ -28,21 +23,16 @@ static enum err_code read_content(const struct history_source *source, struct by
     return code == ERR_COMPACTED ? ERR_OK : code;
 }
 
-/* The keys of a file's locks begin with KV_LOCK_PREFIX, its id and a slash (fs/lock/table.h). */
 static enum err_code find_lock(const struct history_source *source, struct bytes key,
                                struct bytes *ret)
 {
     struct tree_side file;
     struct kv_range_result found;
-    char first[sizeof KV_LOCK_PREFIX + 17], end[sizeof first];
     enum err_code code = tree_side_at(source, key, source->newest, false, &file);
     if (code || !file.state.exists)
         return code;
-    (void)snprintf(first, sizeof first, KV_LOCK_PREFIX "%016" PRIx64 "/", file.state.meta.file_id);
-    memcpy(end, first, sizeof end);
-    end[sizeof end - 2]++;
-    struct kv_range locks = {
-        .key = bytes_of_text(first), .range_end = bytes_of_text(end), .count_only = true};
+    struct kv_range locks = kv_range_of_locks(file.state.meta.file_id, source->arena);
+    locks.count_only = true;
     code = range_read(source->view, &locks, source->newest, source->arena, &found, source->err);
     if (!code && found.total)
         *ret = BYTES_LITERAL("locked");

@@ -110,6 +110,13 @@ enum err_code pins_check_exists(const struct view *view, kv_rev revision, kv_rev
     return marker_read(view, revision, newest, NULL, NULL, err);
 }
 
+enum err_code pins_check_readable(const struct view *view, kv_rev revision, kv_rev floor,
+                                  kv_rev newest, struct err *err)
+{
+    return kv_is_pin(revision) ? pins_check_exists(view, revision, newest, err)
+                               : range_check_revision(revision, floor, newest, err);
+}
+
 static bool covers(const struct history_scope *folder, const struct history_scope *scope)
 {
     return folder->kind == HISTORY_EVERYTHING ||

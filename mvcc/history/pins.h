@@ -25,6 +25,9 @@ enum err_code pins_list(const struct history_source *source, const struct histor
 /* Returns COMPACTED unless the pin with this revision exists at newest. */
 enum err_code pins_check_exists(const struct view *view, kv_rev revision, kv_rev newest,
                                 struct err *err) MUST_USE;
+/* Does that for the revision of a pin, and range_check_revision for any other. */
+enum err_code pins_check_readable(const struct view *view, kv_rev revision, kv_rev floor,
+                                  kv_rev newest, struct err *err) MUST_USE;
 /* Checks that scope can be read at revision, which may be a pin's. Returns that pin, or else one
  * that has only revision as its source. COMPACTED, FUTURE; INVALID: the pin does not cover scope.
  */
