@@ -14,15 +14,15 @@ enum err_code auth_refuse(enum auth_refusal refusal, struct err *err)
 {
     if (refusal == AUTH_FINE || refusal >= AUTH_REFUSAL_END)
         return ERR_OK;
-    return err_set(err, refusals[refusal].code, "%s", refusals[refusal].text);
+    return err_set_cause(err, refusals[refusal].code, (enum err_cause)(ERR_CAUSE_AUTH + refusal),
+                         "%s", refusals[refusal].text);
 }
 
 enum auth_refusal auth_refusal_of(const struct err *err)
 {
-    for (int i = AUTH_FINE + 1; i < AUTH_REFUSAL_END; i++)
-        if (refusals[i].code == err->code && !strcmp(refusals[i].text, err->text))
-            return (enum auth_refusal)i;
-    return AUTH_FINE;
+    int refusal = (int)err->cause - ERR_CAUSE_AUTH;
+    return refusal > AUTH_FINE && refusal < AUTH_REFUSAL_END ? (enum auth_refusal)refusal
+                                                             : AUTH_FINE;
 }
 
 enum grpc_status auth_refusal_status(enum auth_refusal refusal)

@@ -30,6 +30,13 @@ enum author_role {
     AUTHOR_FINISHING,
 };
 
+/* Whether a restore takes a failed change back. These numbers are stored. */
+enum author_rollback {
+    AUTHOR_NO_ROLLBACK,
+    AUTHOR_ROLLBACK, /* of a rollout, or of a "publish --rollback" that has stored no guard */
+    AUTHOR_GUARDED_ROLLBACK, /* it ends the guard of a "publish --rollback" */
+};
+
 /* What the writing host claims. Zeroed memory claims nothing. */
 struct author {
     bool has_uid, has_login_uid;
@@ -46,7 +53,8 @@ struct author {
     uint32_t session;
     /* The marked save that this revision continues or finishes (fs/open/mark.h), or 0. */
     kv_rev continues;
-    struct bytes requester; /* "user@host" whose abort the leader carries out; borrowed */
+    struct bytes requester;        /* "user@host" whose abort the leader carries out; borrowed */
+    enum author_rollback rollback; /* the member sets it; see rollout_is_rollback */
 };
 
 struct note_rename {

@@ -150,8 +150,3 @@ bool erasure_page_decode(struct bytes from, struct erasure_page *ret)
     }
     return !cursor.failed;
 }
-
-bool erased_is_cause(enum err_code code, const struct err *err)
-{
-    return code == ERR_COMPACTED && strstr(err->text, ERASURE_ERROR_WORDS);
-}

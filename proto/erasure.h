@@ -13,11 +13,12 @@
 
 #define ERASURE_VERSIONS_MAX 1000 /* in one entry, which delays all others for milliseconds */
 
-/* Whatever needs erased content fails with COMPACTED, which mounts and etcd's clients handle. The
- * error's text then has these words, and that of a compaction does not. */
-#define ERASURE_ERROR_WORDS "was erased"
-/* Returns true if a request has failed because it needs erased content. */
-bool erased_is_cause(enum err_code code, const struct err *err);
+/* Returns true if a request has failed because it needs erased content. The code is then COMPACTED,
+ * which mounts and etcd's clients handle. */
+static inline bool erased_is_cause(enum err_code code, const struct err *err)
+{
+    return code == ERR_COMPACTED && err->cause == ERR_CAUSE_ERASED;
+}
 
 /* ---- lists of versions ---- */
 

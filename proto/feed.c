@@ -50,8 +50,7 @@ enum position_field {
     POSITION_TIME,
     POSITION_ADOPTED,
     POSITION_WANTS_SEED,
-    POSITION_TAKES_JUMPS,
-    POSITION_RETURNED_TO,
+    POSITION_RETURNED_TO = 7,
     POSITION_TAKES_RETURN_JUMPS,
     POSITION_RETURNED_FROM,
     POSITION_RETURNED_FROM_TIME,
@@ -344,9 +343,8 @@ void feed_position_encode(const struct feed_position *position, struct buf *ret)
     wire_put_some_u64(ret, POSITION_TIME, (uint64_t)position->point.time);
     wire_put_some_u64(ret, POSITION_ADOPTED, (uint64_t)position->adopted);
     wire_put_some_u64(ret, POSITION_WANTS_SEED, position->wants_seed);
-    wire_put_some_u64(ret, POSITION_TAKES_JUMPS, position->takes_jumps);
     wire_put_some_u64(ret, POSITION_RETURNED_TO, (uint64_t)position->returned_to);
-    wire_put_some_u64(ret, POSITION_TAKES_RETURN_JUMPS, position->takes_return_jumps);
+    wire_put_some_u64(ret, POSITION_TAKES_RETURN_JUMPS, true);
     wire_put_some_u64(ret, POSITION_RETURNED_FROM, (uint64_t)position->returned_from.revision);
     wire_put_some_u64(ret, POSITION_RETURNED_FROM_TIME, (uint64_t)position->returned_from.time);
 }
@@ -370,14 +368,8 @@ bool feed_position_decode(struct bytes from, struct feed_position *ret)
         case POSITION_ADOPTED:
             ret->adopted = wire_i64(&cursor, &field);
             break;
-        case POSITION_TAKES_JUMPS:
-            ret->takes_jumps = wire_bool(&cursor, &field);
-            break;
         case POSITION_RETURNED_TO:
             ret->returned_to = read_count(&cursor, &field);
-            break;
-        case POSITION_TAKES_RETURN_JUMPS:
-            ret->takes_return_jumps = wire_bool(&cursor, &field);
             break;
         case POSITION_RETURNED_FROM:
             ret->returned_from.revision = read_count(&cursor, &field);

@@ -189,7 +189,7 @@ enum history_query_kind {
     /* As HISTORY_EFFECT, for each of several runs of revisions. A run ends where the next revision
      * is not higher. The differences come in the order of the runs, and there are no pages. The
      * work is bounded: unless result.next is 0, the run that begins with it and all further ones
-     * are left out. That may be the first run. Members up to release 1.2 fail with INVALID. */
+     * are left out. That may be the first run. */
     HISTORY_EFFECTS,
     /* Chooses the old versions at and below the paths of edits, or without edits those of the
      * scope (mvcc/history/erasure_plan.h). The result has erasure, and the pins that keep other

@@ -74,7 +74,7 @@ struct host_report {
     bool has_probe;       /* it has --probe */
     uint64_t retried;     /* the revision of the last "host retry" that has reached the host */
     kv_rev oldest_stored; /* its data folder has nothing that ended before this revision; or 0 */
-    bool takes_tests;     /* always set, for leaders up to release 1.2 */
+    bool is_cloned;       /* set by its member, to which two mounts report with the same key */
     uint64_t tested;      /* the last test that it has completed since its start, or 0 */
     bool has_stopped;     /* its daemon has stopped cleanly, and this is its last report */
     kv_rev returned_to;   /* revision is a return (feed.h) to the files of this one; or 0 */
@@ -87,7 +87,7 @@ struct host_report {
     /* Of a sync client; otherwise 0. It has followed each feed_source.erasure below this number. */
     kv_rev next_erasure;
     bool is_one_shot; /* "sync --once", from its first report on: no rollout admits it */
-    /* Of the files of revision. Releases up to 0.7 send none, and their members drop them. */
+    /* Of the files of revision. */
     struct host_warnings warnings;
 };
 

@@ -43,7 +43,7 @@ void hook_failure_format(const struct hook_status *failure, struct buf *ret)
                       failure->exit_status, failure->message[0] ? ": " : "", failure->message);
 }
 
-/* The label begins the message on the wire, so that release 0.3 names the command too. */
+/* The label begins the message on the wire. */
 static const char *label_of(enum hook_command command)
 {
     static const char *const labels[] = {[HOOK_ON_CHANGE] = "",
@@ -80,7 +80,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.oldest_stored = (uint64_t)report->oldest_stored;
     message.next_erasure = (uint64_t)report->next_erasure;
     message.has_probe = report->has_probe;
-    message.takes_tests = report->takes_tests;
+    message.is_cloned = report->is_cloned;
     message.tested = report->tested;
     message.has_stopped = report->has_stopped;
     message.returned_to = (uint64_t)report->returned_to;
@@ -91,7 +91,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     flat_encode(&message.base, ret);
 }
 
-/* A rejection is encoded as a failed run on the rejected revisions, which release 0.3 understands.
+/* A rejection is encoded as a failed run on the rejected revisions.
  * The state that the host really shows is nested in the field "shown". */
 void host_report_encode(const struct host_report *report, struct buf *ret)
 {
@@ -124,8 +124,8 @@ static struct bytes bytes_of_field(ProtobufCBinaryData field)
     return bytes_of(field.data, field.len);
 }
 
-/* A nested report or hook_is_check marks a command that rejects files. hook_check_kind tells which;
- * releases up to 0.4 do not send it, and have only --check. */
+/* A nested report or hook_is_check marks a command that rejects files. hook_check_kind tells which,
+ * unless it is --check. */
 static enum hook_command command_of(const Report__Report *message)
 {
     if (!message->shown.len && !message->hook_is_check)
@@ -152,7 +152,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
                                 .oldest_stored = (kv_rev)message.oldest_stored,
                                 .next_erasure = (kv_rev)message.next_erasure,
                                 .has_probe = message.has_probe,
-                                .takes_tests = message.takes_tests,
+                                .is_cloned = message.is_cloned,
                                 .tested = message.tested,
                                 .has_stopped = message.has_stopped,
                                 .returned_to = (kv_rev)message.returned_to,

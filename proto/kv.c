@@ -30,6 +30,11 @@ void kv_prefix_end(struct buf *ret_end, struct bytes prefix)
         buf_append_u8(ret_end, 0);
 }
 
+enum err_code kv_refuse_compacted(struct err *err)
+{
+    return err_set_cause(err, ERR_COMPACTED, ERR_CAUSE_BELOW_FLOOR, "mvcc: required revision has been compacted");
+}
+
 struct kv_range kv_range_of_locks(uint64_t file_id, struct arena *arena)
 {
     char text[sizeof KV_LOCK_PREFIX + 17];
@@ -78,9 +83,9 @@ enum err_code kv_validate_watch(const struct kv_watch *watch, struct err *err)
     if (end.size && !is_open && bytes_compare(end, watch->key) <= 0)
         return refuse(err, "mvcc: watcher range is empty");
     if (is_inside && !watch->privileged)
-        return err_set(err, ERR_DENIED, "permission denied");
+        return auth_refuse(AUTH_REFUSED_DENIED, err);
     if (watch->start_revision < 0)
-        return err_set(err, ERR_COMPACTED, "mvcc: required revision has been compacted");
+        return kv_refuse_compacted(err);
     return ERR_OK;
 }
 

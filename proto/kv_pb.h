@@ -163,12 +163,12 @@ struct socket_response {
     struct err err;                     /* when code is not OK */
     uint64_t cluster_id, member_id, raft_term;
     kv_rev revision;
-    bool can_scan;                      /* always set: commands up to release 1.2 send any_total and one_of_name only then */
     struct kv_op_result result;         /* RANGE and TXN; HISTORY_CHANGE as in kv.h */
     struct history_result history;      /* HISTORY_QUERY */
-    struct bytes status;                /* STATUS: one screen of text; MEMBER: the list, or an id;
-                                         * COMPACT, physical: "freed: BYTES" */
-    struct status_report *report;       /* STATUS and the list as data (status_report.h); NULL from versions 0.1 and 0.2 */
+    struct bytes status;                /* STATUS: one screen of text; MEMBER: the list, or an id */
+    bool has_freed_bytes;               /* COMPACT, physical */
+    uint64_t freed_bytes;
+    struct status_report *report;       /* STATUS and the list as data (status_report.h); NULL before release 2.0 */
 };
 
 /* Append one message behind its size (4 bytes, little endian). */

@@ -74,7 +74,7 @@ libproto_a_SOURCES = \
 	proto/rollout_actions.c proto/rollout_actions.h \
 	proto/rollout_pause.c proto/rollout_pause.h \
 	proto/socket_pb.c \
-	proto/status.c proto/status.h proto/status_table.h proto/status_text.c \
+	proto/status.c proto/status.h proto/status_table.h \
 	proto/status_report.c proto/status_report.h proto/verify.h \
 	proto/companion.h proto/when.c proto/when.h \
 	proto/xattr.c proto/xattr.h

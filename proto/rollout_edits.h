@@ -11,9 +11,6 @@
 
 #include "proto/author.h"
 
-/* Begins the message of each rollback, also without a policy. Leaders and mounts recognize it. */
-#define ROLLBACK_MESSAGE "rollback of revision "
-
 /* Each revision is 0 if there has been none. */
 struct rollout_edits {
     kv_rev last;

@@ -390,7 +390,7 @@ static Kv__SocketReport *report_build(struct arena *arena, const struct status_r
 {
     BUILD(arena, Kv__SocketReport, KV__SOCKET_REPORT__INIT);
     size_t field_count = 0, member_count = 0;
-    message->has_codes = message->is_complete = true;
+    message->is_complete = true;
     for (const struct status_field *field = report->fields; field; field = field->next)
         field_count++;
     for (const struct status_member *member = report->members; member; member = member->next)
@@ -432,7 +432,10 @@ void socket_response_encode(const struct socket_response *response, struct buf *
     message.status = binary(response->status);
     if (response->report)
         message.report = report_build(arena, response->report);
-    message.can_scan = response->can_scan;
+    message.cause = response->code ? response->err.cause : ERR_CAUSE_NONE;
+    message.freed_bytes = response->freed_bytes;
+    if (response->has_freed_bytes)
+        message.compaction_case = KV__SOCKET_RESPONSE__COMPACTION_FREED_BYTES;
     frame_append(&message.base, ret);
     buf_release(&history);
     arena_release(arena);
@@ -635,8 +638,9 @@ static enum err_code report_decode(struct decoder *decoder, struct bytes from, s
     const Kv__SocketReport *message = message_unpack(&kv__socket_report__descriptor, from, decoder->arena);
     if (!message)
         return broken(decoder, "answer");
+    if (!message->is_complete)
+        return ERR_OK;
     *ret = status_report_new(decoder->arena);
-    (*ret)->is_complete = message->is_complete;
     for (size_t i = 0; i < message->n_fields; i++) {
         const Kv__SocketReport__Field *field = message->fields[i];
         enum status_problem problem = field->problem < STATUS_PROBLEM_COUNT ? field->problem : STATUS_PROBLEM_NONE;
@@ -676,7 +680,8 @@ static enum err_code response_decode(struct decoder *decoder, struct bytes from,
                                   : txn_result_decode(decoder, inner, 1, &ret->result.txn);
             break;
         case 7: ret->status = wire_bytes(c, f); break;
-        case 8: ret->can_scan = wire_bool(c, f); break;
+        case 11: ret->err.cause = wire_below(c, f, ERR_CAUSE_MAX); break;
+        case 12: ret->freed_bytes = wire_u64(c, f); ret->has_freed_bytes = true; break;
         case REPORT_FIELD: code = report_decode(decoder, wire_bytes(c, f), &ret->report); break;
         case HISTORY_FIELD: c->failed |= !history_result_decode(wire_bytes(c, f), decoder->arena, &ret->history); break;
         }
@@ -701,7 +706,8 @@ enum err_code socket_response_decode(struct bytes from, struct arena *arena,
     if (!response.code && wants_result && (!has_result || response.result.kind != wanted))
         return broken(&decoder, "answer");
     if (response.code)
-        err_set(&response.err, response.code, "%.*s", (int)text.size, (const char *)text.data);
+        err_set_cause(&response.err, response.code, response.err.cause, "%.*s", (int)text.size,
+                      (const char *)text.data);
     *ret = response;
     return ERR_OK;
 }

@@ -11,6 +11,21 @@
     [STATUS_##key] = {.name = text, .type = STATUS_##kind, .severity = SEVERITY_##__VA_ARGS__},
 const struct status_row status_table[STATUS_UNKNOWN + 1] = {STATUS_TABLE(ROW)};
 
+struct bytes status_find(struct bytes text, const char *name)
+{
+    struct bytes wanted = bytes_of_text(name);
+    while (text.size) {
+        const uint8_t *end = memchr(text.data, '\n', text.size);
+        size_t size = end ? (size_t)(end - text.data) : text.size;
+        struct bytes line = bytes_of(text.data, size);
+        if (bytes_starts_with(line, wanted) && line.size >= wanted.size + 2 &&
+            line.data[wanted.size] == ':' && line.data[wanted.size + 1] == ' ')
+            return bytes_skip(line, wanted.size + 2);
+        text = bytes_skip(text, size + (end ? 1 : 0));
+    }
+    return BYTES_EMPTY;
+}
+
 enum status_key status_key_of(const char *name)
 {
     const char *peer = status_table[STATUS_PEER].name;

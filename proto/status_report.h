@@ -53,7 +53,6 @@ struct status_report {
     struct arena *arena;
     struct status_field *fields, *last_field; /* a name may occur more than once */
     struct status_member *members, *last_member;
-    bool is_complete; /* false: it needs status_report_complete */
 };
 
 struct status_report *status_report_new(struct arena *arena);
@@ -88,9 +87,6 @@ bool status_is_of_backup(const struct status_report *report);
 
 /* Returns the key for a name that was received. */
 enum status_key status_key_of(const char *name);
-/* Derives from text what etcd and daemons up to 1.2.1 do not send as data: the words for flags and
- * absent values, the times, and some problems. client_call does that for all commands. */
-void status_report_complete(struct status_report *report, struct bytes text);
 /* Returns the value of a line, borrowed from text; empty if there is no such line. It is for text
  * that comes without a report, such as .fs/status. */
 struct bytes status_find(struct bytes text, const char *name);

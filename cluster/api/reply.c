@@ -85,31 +85,31 @@ static void reply_send(struct rpc_call *call, const struct buf *answer)
 
 /* ---- errors ---- */
 
-/* Where etcd's text or status is not what err.h has. text NULL: whatever the kv says. The first
+/* Where etcd's text or status is not what err.h has. A row without a cause fits any. The first
  * that fits counts. */
 static const struct {
     enum err_code code;
     enum grpc_status status;
-    const char *text, *reply;
+    enum err_cause cause;
+    const char *reply;
 } errors[] = {
-    {ERR_NOT_FOUND, GRPC_INVALID_ARGUMENT, "key not found", "key not found"},
-    {ERR_EXISTS, GRPC_FAILED_PRECONDITION, "lease already exists", "lease already exists"},
-    {ERR_TOO_BIG, GRPC_OUT_OF_RANGE, "too large lease TTL", "too large lease TTL"},
-    {ERR_TOO_BIG, GRPC_INVALID_ARGUMENT, NULL, "request is too large"},
-    {ERR_DENIED, GRPC_PERMISSION_DENIED, NULL, "permission denied"},
-    {ERR_COMPACTED, GRPC_OUT_OF_RANGE, NULL, "mvcc: required revision has been compacted"},
-    {ERR_FUTURE, GRPC_OUT_OF_RANGE, NULL, "mvcc: required revision is a future revision"},
-    {ERR_NO_SPACE, GRPC_RESOURCE_EXHAUSTED, NULL, "mvcc: database space exceeded"},
-    {ERR_NO_LEADER, GRPC_UNAVAILABLE, NULL, "no leader"},
-    {ERR_CLOSING, GRPC_UNAVAILABLE, NULL, "server stopped"},
-    {ERR_BUSY, GRPC_RESOURCE_EXHAUSTED, NULL, "too many requests"},
-    {ERR_TIMEOUT, GRPC_UNAVAILABLE, NULL, "request timed out"},
-    {ERR_SESSION_LOST, GRPC_UNAVAILABLE, KV_VALUE_LOST, KV_VALUE_LOST},
-    {ERR_SESSION_LOST, GRPC_UNAVAILABLE, NULL,
-     "request timed out, possibly due to connection lost"},
-    {ERR_CANCELED, GRPC_CANCELLED, NULL, "request canceled"},
-    {ERR_CORRUPT, GRPC_DATA_LOSS, NULL, "corrupt cluster"},
-    {ERR_DIVERGED, GRPC_DATA_LOSS, NULL, "corrupt cluster"},
+    {ERR_NOT_FOUND, GRPC_INVALID_ARGUMENT, ERR_CAUSE_NO_LINK_SOURCE, "key not found"},
+    {ERR_EXISTS, GRPC_FAILED_PRECONDITION, ERR_CAUSE_LEASE_EXISTS, "lease already exists"},
+    {ERR_TOO_BIG, GRPC_OUT_OF_RANGE, ERR_CAUSE_LEASE_TOO_LONG, "too large lease TTL"},
+    {ERR_TOO_BIG, GRPC_INVALID_ARGUMENT, 0, "request is too large"},
+    {ERR_DENIED, GRPC_PERMISSION_DENIED, 0, "permission denied"},
+    {ERR_COMPACTED, GRPC_OUT_OF_RANGE, 0, "mvcc: required revision has been compacted"},
+    {ERR_FUTURE, GRPC_OUT_OF_RANGE, 0, "mvcc: required revision is a future revision"},
+    {ERR_NO_SPACE, GRPC_RESOURCE_EXHAUSTED, 0, "mvcc: database space exceeded"},
+    {ERR_NO_LEADER, GRPC_UNAVAILABLE, 0, "no leader"},
+    {ERR_CLOSING, GRPC_UNAVAILABLE, 0, "server stopped"},
+    {ERR_BUSY, GRPC_RESOURCE_EXHAUSTED, 0, "too many requests"},
+    {ERR_TIMEOUT, GRPC_UNAVAILABLE, 0, "request timed out"},
+    {ERR_SESSION_LOST, GRPC_UNAVAILABLE, ERR_CAUSE_VALUE_LOST, KV_VALUE_LOST},
+    {ERR_SESSION_LOST, GRPC_UNAVAILABLE, 0, "request timed out, possibly due to connection lost"},
+    {ERR_CANCELED, GRPC_CANCELLED, 0, "request canceled"},
+    {ERR_CORRUPT, GRPC_DATA_LOSS, 0, "corrupt cluster"},
+    {ERR_DIVERGED, GRPC_DATA_LOSS, 0, "corrupt cluster"},
 };
 
 enum grpc_status reply_error(enum err_code code, const struct err *err,
@@ -122,7 +122,8 @@ enum grpc_status reply_error(enum err_code code, const struct err *err,
         return auth_refusal_status(refusal);
     }
     for (size_t i = 0; i < ARRAY_COUNT(errors); i++)
-        if (errors[i].code == code && (!errors[i].text || !strcmp(errors[i].text, text))) {
+        if (errors[i].code == code &&
+            (!errors[i].cause || (err && err->cause == errors[i].cause))) {
             snprintf(ret_text, REPLY_TEXT_SIZE, "etcdserver: %s", errors[i].reply);
             return errors[i].status;
         }
@@ -134,7 +135,7 @@ void reply_fail(struct rpc_call *call, enum err_code code, const struct err *err
 {
     char text[REPLY_TEXT_SIZE];
     enum grpc_status status = reply_error(code, err, text);
-    rpc_finish(call, status, text);
+    rpc_fail(call, status, err ? err->cause : ERR_CAUSE_NONE, text);
 }
 
 void reply_malformed(struct rpc_call *call, const char *what)

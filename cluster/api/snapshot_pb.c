@@ -49,8 +49,8 @@ static void on_failed(struct backup_receiver *receiver, const struct err *err)
 {
     struct sending *sending = container_of(receiver, struct sending, receiver);
     sending->backup = NULL;
-    rpc_finish(sending->call, err_kind(err->code) == ERR_KIND_FAULT ? GRPC_DATA_LOSS : GRPC_ABORTED,
-               err->text);
+    rpc_fail(sending->call, err_kind(err->code) == ERR_KIND_FAULT ? GRPC_DATA_LOSS : GRPC_ABORTED,
+             err->cause, err->text);
     reply_flush(sending->api);
 }
 

@@ -129,8 +129,8 @@ static enum err_code find_running(char **ret_folder, struct err *err)
     char *folder = NULL;
     enum err_code code = find_configured(NULL, &folder, err);
     if (code == ERR_NOT_FOUND)
-        return err_set(err, ERR_NO_LEADER,
-                       CLIENT_NONE_FOUND ", or name its folder or mount with --data%s",
+        return err_set_cause(err, ERR_NO_LEADER, ERR_CAUSE_NO_MEMBER_FOUND,
+                             "no member runs here; start one, or name its folder or mount with --data%s",
                        geteuid() == 0 ? "" : ", or use the system's members as root");
     if (code == ERR_OK && !has_file(folder, "sock"))
         code = err_set(err, ERR_NO_LEADER, "no member runs here; the one on \"%s\" is stopped", folder);

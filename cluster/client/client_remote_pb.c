@@ -201,8 +201,11 @@ static void write_status(const struct status_writer *to, const char *endpoint,
     status_write_log(to, status->raftterm, status->raftindex, status->raftappliedindex,
                      status->raftindex);
     write_members(to, view, "member ");
-    for (size_t i = 0; i < status->n_errors; i++)
+    for (size_t i = 0; i < status->n_errors; i++) {
         status_write_text(to, STATUS_LAST_ERROR, status->errors[i]);
+        if (strstr(status->errors[i], "alarm:NOSPACE")) /* etcd's API has no other sign of it */
+            status_report_mark(to->report, STATUS_PROBLEM_NO_SPACE);
+    }
     if (!status->n_errors)
         status_write_none(to, STATUS_LAST_ERROR, "none");
 }

@@ -130,8 +130,7 @@ static enum err_code save(struct download download)
 {
     for (int restarts = 0;; restarts++) {
         enum err_code code = save_once(download);
-        if (!code || restarts == RESTARTS_MAX ||
-            !strstr(download.err->text, BACKUP_STORE_REPLACED) ||
+        if (!code || restarts == RESTARTS_MAX || download.err->cause != ERR_CAUSE_STORE_REPLACED ||
             !backup_file_rewind(download.file))
             return code;
         sleep(1);

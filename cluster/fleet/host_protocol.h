@@ -47,10 +47,9 @@ struct host_hello {
     bool was_displaced; /* its last stream has ended with ABORTED */
     /* Its first mount has failed, so its enrolment is to be undone. secret is zeros. */
     bool withdraws;
-    /* Always set. Members up to release 1.2 read both, and later ones require the second. */
-    bool sends_keepalives, accepts_quiet;
-    bool shows_copy;   /* it shows a copy although position has none, as after adding --check */
-    uint64_t rank_max; /* the highest rank that it accepts (cluster_choice.h); 0: any */
+    bool accepts_quiet; /* always set; members refuse a host without it */
+    bool shows_copy;    /* it shows a copy although position has none, as after adding --check */
+    uint64_t rank_max;  /* the highest rank that it accepts (cluster_choice.h); 0: any */
     struct fleet_role role;
 };
 

@@ -22,7 +22,6 @@ static void hello_encode(const struct host_hello *hello, struct buf *ret)
     message.mountpoint = flat_text(hello->mountpoint);
     message.was_displaced = hello->was_displaced;
     message.withdraws = hello->withdraws;
-    message.sends_keepalives = hello->sends_keepalives;
     message.accepts_quiet = hello->accepts_quiet;
     message.shows_copy = hello->shows_copy;
     message.rank_max = hello->rank_max;
@@ -42,7 +41,6 @@ static bool hello_decode(struct bytes from, struct host_hello *ret)
         return false;
     ret->was_displaced = message.was_displaced;
     ret->withdraws = message.withdraws;
-    ret->sends_keepalives = message.sends_keepalives;
     ret->accepts_quiet = message.accepts_quiet;
     ret->shows_copy = message.shows_copy;
     ret->rank_max = message.rank_max;

@@ -132,7 +132,6 @@ static void respond(struct session *session)
     response->code = response->err.code;
     response->cluster_id = status.cluster_id;
     response->revision = response->revision ? response->revision : status.revision;
-    response->can_scan = true;
     publish_response_encode(response, &message);
     if (message.size > SOCKET_RESPONSE_SIZE_MAX) {
         *response = (struct socket_response){.kind = response->kind, .code = ERR_TOO_BIG};

@@ -89,7 +89,8 @@ static void log_in(struct etcd_link *link)
 /* An etcd without authentication refuses the login. The link then goes on without a token. */
 static void on_logged_in(struct etcd_link *link, struct bytes response, const struct err *err)
 {
-    static const struct err malformed = {ERR_NO_LEADER, "the response to the login is malformed"};
+    static const struct err malformed = {.code = ERR_NO_LEADER,
+                                         .text = "the response to the login is malformed"};
     struct buf token = {0};
     link->is_logging_in = false;
     if (err && !strstr(err->text, "authentication is not enabled")) {

@@ -532,7 +532,6 @@ struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder 
                                           .returned_to = label->source.returned_to,
                                           .returned_from = label->source.returned_from};
     }
-    position.takes_jumps = position.takes_return_jumps = true;
     mirror->intake.needs_seed = !position.cluster_id || position.wants_seed;
     return position;
 }

@@ -344,7 +344,7 @@ static void close_feeder(struct feeder *feeder, void (*closed)(void *context), v
         member_link_close(own->link, on_link_closed, own);
 }
 
-/* A source that is too long for the record leaves the role unknown, as with an older member. */
+/* A source that is too long for the record leaves the role unknown. */
 static struct fleet_role role_of(const struct member_feeder_options *options)
 {
     struct fleet_role role = {.kind = options->is_sync ? FLEET_KIND_SYNC : FLEET_KIND_MOUNT};

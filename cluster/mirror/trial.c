@@ -197,9 +197,10 @@ static int64_t return_if_silent(struct mirror *mirror)
         return due_ns;
     if (MUTANT(RETURN_NEEDS_MEMBER))
         return INT64_MAX;
-    intake_fail(mirror, &(struct err){
-                            ERR_CANCELED,
-                            "no member answers after an unconfirmed change, so it is taken back"});
+    intake_fail(mirror,
+                &(struct err){
+                    .code = ERR_CANCELED,
+                    .text = "no member answers after an unconfirmed change, so it is taken back"});
     trial_begin_return(mirror);
     return INT64_MAX;
 }

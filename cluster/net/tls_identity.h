@@ -50,8 +50,7 @@ struct net_keys tls_identity_keys(struct tls_identity *identity);
 
 /* Creates the state of a connection in either direction. The caller frees it. */
 SSL *tls_identity_begin(struct tls_identity *identity);
-/* After the handshake: returns true if each side must now send a proof, before any other data.
- * Releases up to 0.5 neither send nor expect one. */
+/* After the handshake: returns true if each side must now send a proof, before any other data. */
 bool tls_identity_needs_proofs(const SSL *ssl);
 void tls_identity_prove(struct tls_identity *identity, SSL *ssl, struct keyring_proofs *ret);
 /* Sets the lasting keys in ret. Returns false unless the other side has made the proofs for this

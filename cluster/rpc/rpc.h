@@ -37,7 +37,8 @@
 #include "proto/base/err.h"
 #include "proto/base/limits.h"
 
-#define RPC_CALLS_MAX 4096 /* open ones of one connection */
+#define RPC_CAUSE_HEADER "concordfs-cause" /* an enum err_cause, in decimal */
+#define RPC_CALLS_MAX 4096                 /* open ones of one connection */
 /* etcd's: the request and its envelope */
 #define RPC_MESSAGE_SIZE_MAX (REQUEST_SIZE_MAX + 512 * KIB)
 /* of a plain HTTP request: JSON encodes bytes in base64 */
@@ -224,6 +225,9 @@ size_t rpc_unsent(const struct rpc_call *call);
 /* Ends the call behind what was sent. text: for the client; NULL with OK. Twice is fine, the first
  * one counts. */
 void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text);
+/* As rpc_finish. A gRPC client also gets a cause, in the trailer RPC_CAUSE_HEADER. */
+void rpc_fail(struct rpc_call *call, enum grpc_status status, enum err_cause cause,
+              const char *text);
 /* Ends the call without what is unsent, and lets its connection begin no other. */
 void rpc_hang_up(struct rpc_call *call, enum grpc_status status, const char *text);
 

@@ -424,6 +424,12 @@ static char *encoded(const char *text)
 
 void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text)
 {
+    rpc_fail(call, status, ERR_CAUSE_NONE, text);
+}
+
+void rpc_fail(struct rpc_call *call, enum grpc_status status, enum err_cause cause,
+              const char *text)
+{
     if (call->is_finished)
         return;
     /* A long message is incomplete. It is dropped if the client has none of it; otherwise no status
@@ -434,6 +440,7 @@ void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text
     }
     call->is_finished = true;
     call->status = status;
+    call->cause = cause;
     call->text = text && *text ? encoded(text) : NULL;
     rpc_call_wake(call);
 }

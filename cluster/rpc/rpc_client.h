@@ -26,6 +26,7 @@ struct rpc_ask {
     void (*message)(struct rpc_ask *ask, struct bytes message);
     /* The end. text: what the server said; borrowed. UNAVAILABLE: the connection is gone. */
     void (*ended)(struct rpc_ask *ask, enum grpc_status status, struct bytes text);
+    enum err_cause cause; /* of a failure, for ended; only a concordfs server sends one */
 
     /* the implementation's */
     struct rpc_client *client; /* NULL when it has ended */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/rpc/percent.h"
+#include "cluster/rpc/rpc.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -170,6 +171,16 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     return 0;
 }
 
+/* Returns the decimal number at the start of text. Any number of over three digits yields 1000 or more. */
+static unsigned small_number(struct bytes text)
+{
+    unsigned number = 0;
+    for (size_t i = 0; i < text.size && text.data[i] >= '0' && text.data[i] <= '9' && number < 1000;
+         i++)
+        number = number * 10 + text.data[i] - '0';
+    return number;
+}
+
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
                      void *context)
@@ -180,11 +191,11 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (!ask)
         return 0;
     if (bytes_equal(key, BYTES_LITERAL("grpc-status"))) {
-        unsigned status = 0;
-        for (size_t i = 0;
-             i < text.size && text.data[i] >= '0' && text.data[i] <= '9' && status < 100; i++)
-            status = status * 10 + text.data[i] - '0';
+        unsigned status = small_number(text);
         ask->status = status <= GRPC_UNAUTHENTICATED ? (enum grpc_status)status : GRPC_UNKNOWN;
+    } else if (bytes_equal(key, BYTES_LITERAL(RPC_CAUSE_HEADER))) {
+        unsigned cause = small_number(text);
+        ask->cause = cause <= ERR_CAUSE_MAX ? (enum err_cause)cause : ERR_CAUSE_NONE;
     } else if (bytes_equal(key, BYTES_LITERAL("grpc-message"))) {
         buf_assign(&ask->text, text);
         ask->text.size = percent_decode(ask->text.data, ask->text.size);

@@ -89,6 +89,7 @@ struct rpc_call {
     struct list drains; /* in rpc.drained */
     bool is_finished;
     enum grpc_status status;
+    enum err_cause cause;
     char *text; /* percent-encoded; NULL: none */
 
     /* the budget */

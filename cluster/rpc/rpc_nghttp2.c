@@ -14,7 +14,7 @@
     }
 
 #define FRAME_HEAD_SIZE 9
-#define STATUS_HEADERS_MAX 2
+#define STATUS_HEADERS_MAX 3
 #define QUEUED_FRAME_SIZE 256 /* nghttp2's memory for a frame that waits */
 
 /* ---- what is sent ---- */
@@ -27,22 +27,26 @@ static nghttp2_nv text_header(const char *name, const char *value)
 
 /* grpc-status, and grpc-message if there is a text. digits: room for the number; both are copied by
  * nghttp2. */
-static size_t status_headers(const struct rpc_call *call, char digits[12], nghttp2_nv *to)
+static size_t status_headers(const struct rpc_call *call, char digits[2][12], nghttp2_nv *to)
 {
     to[0] = (nghttp2_nv)STATIC_HEADER("grpc-status", "0");
     if (call->status != GRPC_OK) {
-        (void)snprintf(digits, 12, "%d", call->status);
-        to[0] = text_header("grpc-status", digits);
+        (void)snprintf(digits[0], 12, "%d", call->status);
+        to[0] = text_header("grpc-status", digits[0]);
     }
-    if (!call->text)
-        return 1;
-    to[1] = text_header("grpc-message", call->text);
-    return 2;
+    size_t count = 1;
+    if (call->text)
+        to[count++] = text_header("grpc-message", call->text);
+    if (call->cause) {
+        (void)snprintf(digits[1], 12, "%d", call->cause);
+        to[count++] = text_header(RPC_CAUSE_HEADER, digits[1]);
+    }
+    return count;
 }
 
 static void submit_trailer(struct rpc_call *call)
 {
-    char digits[12];
+    char digits[2][12];
     nghttp2_nv headers[STATUS_HEADERS_MAX];
     size_t count = status_headers(call, digits, headers);
     (void)nghttp2_submit_trailer(call->rpc->session, call->stream_id, headers, count);
@@ -112,7 +116,7 @@ static void submit_headers(struct rpc_call *call)
 /* Answers with a status alone. An unknown encoding is answered with those that are known. */
 static void submit_status(struct rpc_call *call)
 {
-    char digits[12];
+    char digits[2][12];
     nghttp2_nv headers[3 + STATUS_HEADERS_MAX] = {
         STATIC_HEADER(":status", "200"), STATIC_HEADER("content-type", "application/grpc")};
     size_t count = 2 + status_headers(call, digits, headers + 2);

@@ -235,9 +235,13 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
     if (is_of_lease(request) && proposer->level >= LEVEL_MOUNTS)
         entry.lease_owner = request->lease.owner;
     struct buf author = {0};
-    if (gets_note(proposer, request))
-        note_encode(&(struct note){.host = bytes_of_text(proposer->host),
-                                   .author = request->author ? *request->author : (struct author){0}}, &author);
+    if (gets_note(proposer, request)) {
+        struct note note = {.host = bytes_of_text(proposer->host),
+                            .author = request->author ? *request->author : (struct author){0}};
+        if (request->kind == KV_HISTORY_CHANGE && request->change->has_new_times)
+            note.author.rollback = request->change->ends_guard ? AUTHOR_GUARDED_ROLLBACK : AUTHOR_ROLLBACK;
+        note_encode(&note, &author);
+    }
     entry.author = buf_bytes(&author);
     switch (request->kind) {
     case KV_HISTORY_CHANGE:
@@ -593,7 +597,7 @@ void proposer_answer(struct proposer *proposer, struct store_result *result)
         TRACE(proposer->trace, "answer number=%" PRIu64 " code=%s revision=%" PRId64,
               result->number, err_name(result->code), result->revision);
         proposer_done(proposer, request,
-                      result->is_response_lost ? err_set(&request->err, ERR_SESSION_LOST, KV_VALUE_LOST) : result->code);
+                      result->is_response_lost ? err_set_cause(&request->err, ERR_SESSION_LOST, ERR_CAUSE_VALUE_LOST, KV_VALUE_LOST) : result->code);
     }
     close_number(proposer, result->number);
 }

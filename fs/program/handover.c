@@ -17,7 +17,6 @@
 #define VARIABLE "CONCORDFS_HANDOVER"
 /* VARIABLE has five numbers (version, role, level, is_client, peer), and then the descriptors. */
 #define NUMBER_COUNT (5 + HANDOVER_FD_COUNT)
-#define NUMBER_COUNT_MIN (5 + HANDOVER_JOURNAL) /* of version 1 */
 #define VARIABLE_COUNT 4
 
 extern char **environ;
@@ -45,9 +44,7 @@ static bool parse_numbers(const char *text, long ret[NUMBER_COUNT])
     for (size_t i = 0; i < NUMBER_COUNT; i++) {
         char *end;
         ret[i] = strtol(text, &end, 10);
-        if (end == text && i >= NUMBER_COUNT_MIN)
-            ret[i] = -1;
-        else if (end == text || ret[i] < -1 || ret[i] > INT_MAX)
+        if (end == text || ret[i] < -1 || ret[i] > INT_MAX)
             return false;
         text = end;
     }

@@ -22,10 +22,6 @@
 #define HANDOVER_VERSION 2     /* without a journal, TABLE_VERSION is enough */
 #define HANDOVER_PATIENCE_S 30 /* for a daemon that neither serves nor makes progress */
 
-/* A program prints this in HANDOVER_CHECK. Without it, daemons up to release 1.2 do not hand over
- * deleted open files (fs/restart/carry.h) and remounts (mount_remount.h). */
-#define HANDOVER_ABLE "takes over deleted files and remounts"
-
 /* The numbers are passed on. */
 enum handover_role {
     HANDOVER_FIRST,   /* started by a user */

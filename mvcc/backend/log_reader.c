@@ -94,8 +94,10 @@ static bool read_fragment(struct log_reader *reader, size_t *offset, uint8_t *re
     if (reader->at % BLOCK_SIZE + FRAGMENT_HEAD + size > BLOCK_SIZE)
         return stop(reader, "a fragment extends beyond its block");
     /* The file ends within the fragment. That is an unfinished write, unless the size is wrong. */
-    if (rest.size < FRAGMENT_HEAD + size)
-        return stop(reader, is_whole_earlier(rest) ? LOG_READER_WRONG_SIZE : NULL);
+    if (rest.size < FRAGMENT_HEAD + size) {
+        reader->has_wrong_size = is_whole_earlier(rest);
+        return stop(reader, reader->has_wrong_size ? "a record has a wrong size" : NULL);
+    }
     /* The checksum covers the kind, which is byte 6 of the head, and the payload. */
     if (crc32c(0, bytes_of(rest.data + 6, 1 + size)) != leveldb_crc_unmask(get_le32(rest.data)))
         return stop(reader, "a checksum does not match");

@@ -12,14 +12,12 @@
 
 #include "proto/base/bytes.h"
 
-/* Damage that LevelDB takes for the end of the file. */
-#define LOG_READER_WRONG_SIZE "a record has a wrong size"
-
 struct log_reader {
-    struct bytes from;  /* set by the caller; all else is zeroed */
-    size_t at;          /* offset of the last fragment that was examined */
-    size_t end;         /* offset behind the last whole record */
-    const char *damage; /* why the reading has ended early; NULL: it has not */
+    struct bytes from;   /* set by the caller; all else is zeroed */
+    size_t at;           /* offset of the last fragment that was examined */
+    size_t end;          /* offset behind the last whole record */
+    const char *damage;  /* why the reading has ended early; NULL: it has not */
+    bool has_wrong_size; /* the damage is one that LevelDB takes for the end of the file */
     struct buf record;
 };
 

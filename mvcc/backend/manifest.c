@@ -41,8 +41,9 @@ struct reader {
 
 static enum err_code damaged(const struct reader *reader, const char *what, struct err *err)
 {
-    return err_set(err, ERR_CORRUPT, "the store's MANIFEST is damaged near offset %zu: %s",
-                   reader->file.at, what);
+    enum err_cause cause = reader->file.has_wrong_size ? ERR_CAUSE_WRONG_RECORD_SIZE : ERR_CAUSE_NONE;
+    return err_set_cause(err, ERR_CORRUPT, cause, "the store's MANIFEST is damaged near offset %zu: %s",
+                         reader->file.at, what);
 }
 
 /* ---- the tables ---- */

@@ -175,8 +175,9 @@ static enum err_code check_content(const struct history_source *source,
         step->has_data || keeps_value ? ERR_OK : is_erased(source, &pair->after, &is_lost);
     if (code || !is_lost)
         return code;
-    return err_set(source->err, ERR_COMPACTED, "the old content of \"%.*s\" " ERASURE_ERROR_WORDS,
-                   (int)pair->key.size, (const char *)pair->key.data);
+    return err_set_cause(source->err, ERR_COMPACTED, ERR_CAUSE_ERASED,
+                         "the old content of \"%.*s\" was erased", (int)pair->key.size,
+                         (const char *)pair->key.data);
 }
 
 /* ---- skipped keys ---- */
@@ -289,10 +290,10 @@ static enum err_code gather_parents(struct gatherer *gatherer,
 
 enum err_code plan_too_many_keys(const struct history_source *source)
 {
-    return err_set(source->err, ERR_TOO_WIDE,
-                   "this would write more than %" PRIu64
-                   " files and folders, the limit of the setting rename_keys",
-                   source->settings.rename_keys_max);
+    return err_set_cause(source->err, ERR_TOO_WIDE, ERR_CAUSE_RENAME_KEYS,
+                         "this would write more than %" PRIu64
+                         " files and folders, the limit of the setting rename_keys",
+                         source->settings.rename_keys_max);
 }
 
 /* Fills the steps of ret. Hard links are decided by all names of a file, also by those that are
@@ -484,10 +485,10 @@ enum err_code plan_check_bytes(const struct history_source *source, uint64_t byt
 {
     if (bytes <= source->settings.rename_bytes_max)
         return ERR_OK;
-    return err_set(source->err, ERR_TOO_WIDE,
-                   "this would write %" PRIu64 " bytes, more than the %" PRIu64
-                   " of the setting rename_bytes",
-                   bytes, source->settings.rename_bytes_max);
+    return err_set_cause(source->err, ERR_TOO_WIDE, ERR_CAUSE_RENAME_BYTES,
+                         "this would write %" PRIu64 " bytes, more than the %" PRIu64
+                         " of the setting rename_bytes",
+                         bytes, source->settings.rename_bytes_max);
 }
 
 const struct plan_step *plan_find_step(const struct plan *plan, struct bytes key, bool is_directory)

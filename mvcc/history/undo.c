@@ -127,8 +127,9 @@ static enum err_code gather_run(struct undo *undo, struct revision_run run, uint
         arena_clear(source->arena);
     change_cursor_release(&cursor);
     if (*seen / CHANGES_PER_FILE > limit)
-        return err_set(source->err, ERR_TOO_WIDE,
-                       "the command has made more changes than the setting rename_keys allows");
+        return err_set_cause(
+            source->err, ERR_TOO_WIDE, ERR_CAUSE_RENAME_KEYS,
+            "the command has made more changes than the setting rename_keys allows");
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 

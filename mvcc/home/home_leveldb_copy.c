@@ -136,7 +136,7 @@ enum err_code leveldb_check_before_open(const char *store, struct err *err)
     struct err why;
     enum err_code code = version_read(store, &version, &why);
     version_release(&version);
-    return code == ERR_CORRUPT && strstr(why.text, LOG_READER_WRONG_SIZE) ? err_set(err, code, "%s", why.text) : ERR_OK;
+    return code && why.cause == ERR_CAUSE_WRONG_RECORD_SIZE ? err_copy(err, &why) : ERR_OK;
 }
 
 /* ---- links ---- */

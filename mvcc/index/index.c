@@ -282,7 +282,7 @@ enum err_code index_stored(const struct view *view, const struct head *head,
     uint8_t row[VALUE_ROW_SIZE];
     struct bytes value;
     if (head->is_erased)
-        return err_set(err, ERR_COMPACTED, "the content of this version " ERASURE_ERROR_WORDS);
+        return err_set_cause(err, ERR_COMPACTED, ERR_CAUSE_ERASED, "the content of this version was erased");
     index_value_row(row, head->place);
     enum err_code code = view_get(view, bytes_of(row, sizeof(row)), arena, &value, err);
     if (code == ERR_NOT_FOUND)

@@ -78,7 +78,7 @@ enum err_code large_is_erased(const struct view *view, const struct head *head, 
         *ret = !code && piece.is_erased;
     }
     arena_release(&arena);
-    return code && !*ret ? err_set(err, code, "%s", why.text) : ERR_OK;
+    return code && !*ret ? err_copy(err, &why) : ERR_OK;
 }
 
 /* ---- values ---- */

@@ -46,7 +46,7 @@ enum err_code range_check_revision(kv_rev revision, kv_rev floor, kv_rev newest,
     if (revision > newest - MUTANT(NEWEST_IS_FUTURE))
         return err_set(err, ERR_FUTURE, "mvcc: required revision is a future revision");
     if (revision < floor || revision < 0)
-        return err_set(err, ERR_COMPACTED, "mvcc: required revision has been compacted");
+        return kv_refuse_compacted(err);
     return ERR_OK;
 }
 

@@ -43,7 +43,7 @@ enum err_code system_check_write(unsigned level, bool privileged, struct bytes k
     if (!system_is_inside(key))
         return ERR_OK;
     if (!privileged)
-        return err_set(err, ERR_DENIED, "permission denied");
+        return auth_refuse(AUTH_REFUSED_DENIED, err);
     if (system_is_protected(level, key))
         return err_set(err, ERR_INVALID, "only the cluster writes the keys of pins and notes");
     if (bytes_starts_with(key, config_prefix()))

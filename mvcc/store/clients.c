@@ -31,7 +31,7 @@ enum err_code clients_compact(struct store *store, kv_rev revision, struct err *
 {
     uint8_t row[8];
     if (revision <= store->client_floor || revision <= content_floor(store))
-        return err_set(err, ERR_COMPACTED, "mvcc: required revision has been compacted");
+        return kv_refuse_compacted(err);
     if (revision > store->state.revision)
         return err_set(err, ERR_FUTURE, "mvcc: required revision is a future revision");
     store->client_floor = revision;

@@ -215,7 +215,7 @@ enum err_code compact_announce(struct store *store, kv_rev revision, struct err 
 {
     kv_time time;
     if (revision <= store->state.floor)
-        return err_set(err, ERR_COMPACTED, "mvcc: required revision has been compacted");
+        return kv_refuse_compacted(err);
     if (revision > store->state.revision)
         return err_set(err, ERR_FUTURE, "mvcc: required revision is a future revision");
     enum err_code code = time_of(store, revision, &time, err);

@@ -140,10 +140,10 @@ static enum err_code grant_check(struct txn *txn, const struct kv_lease *request
     if (request->id == 0)
         return err_set(err, ERR_INVALID, "lease is not provided");
     if (request->ttl_s > LEASE_TTL_MAX_S)
-        return err_set(err, ERR_TOO_BIG, "too large lease TTL");
+        return err_set_cause(err, ERR_TOO_BIG, ERR_CAUSE_LEASE_TOO_LONG, "too large lease TTL");
     enum err_code code = lease_row_get(txn->batch, request->id, &row, err);
     if (code != ERR_NOT_FOUND)
-        return code ? code : err_set(err, ERR_EXISTS, "lease already exists");
+        return code ? code : err_set_cause(err, ERR_EXISTS, ERR_CAUSE_LEASE_EXISTS, "lease already exists");
     if (owner)
         return txn_overdraw(txn, LEASE_BYTES, err);
     code = alarm_check(txn->store, true, err);

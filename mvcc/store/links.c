@@ -105,7 +105,7 @@ static enum err_code name_describe(struct txn *txn, struct name *name, struct me
     if (code)
         return code;
     if (!name->has_value && !name->has_record)
-        return err_set(err, ERR_NOT_FOUND, "key not found");
+        return err_set_cause(err, ERR_NOT_FOUND, ERR_CAUSE_NO_LINK_SOURCE, "key not found");
     return rename_describe(txn, name->key, name->has_value ? &name->value : NULL,
                            name->has_record ? &name->record : NULL, ret, err);
 }

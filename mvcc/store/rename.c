@@ -200,7 +200,7 @@ static enum err_code check_places(const struct kv_rename *rename, struct err *er
     if (rename->from.size == 0 || rename->to.size == 0)
         return err_set(err, ERR_INVALID, "key is not provided");
     if (touches_system(rename->from) || touches_system(rename->to))
-        return err_set(err, ERR_DENIED, "permission denied");
+        return auth_refuse(AUTH_REFUSED_DENIED, err);
     if (rename->replace && rename->exchange)
         return err_set(err, ERR_INVALID, "rename cannot both replace and exchange");
     bool nested = is_below(rename->to, rename->from) ||

@@ -448,22 +448,20 @@ static bool is_of_lease(enum entry_request_kind kind)
 /* The sentence of a code alone: what a repeated answer can still say. */
 static void status_text(enum entry_request_kind kind, enum err_code code, struct err *err)
 {
-    const char *text = err_text(code);
     if (is_of_lease(kind) && code == ERR_NOT_FOUND)
-        text = "requested lease not found";
+        err_set(err, code, "requested lease not found");
     else if (is_of_lease(kind) && code == ERR_EXISTS)
-        text = "lease already exists";
+        err_set_cause(err, code, ERR_CAUSE_LEASE_EXISTS, "lease already exists");
     else if (is_of_lease(kind) && code == ERR_TOO_BIG)
-        text = "too large lease TTL";
+        err_set_cause(err, code, ERR_CAUSE_LEASE_TOO_LONG, "too large lease TTL");
     else if (code == ERR_COMPACTED)
-        text = "mvcc: required revision has been compacted";
+        kv_refuse_compacted(err);
     else if (code == ERR_FUTURE)
-        text = "mvcc: required revision is a future revision";
+        err_set(err, code, "mvcc: required revision is a future revision");
     else if (code == ERR_NO_SPACE)
-        text = STORE_NO_SPACE;
-    else if (code == ERR_TOO_BIG)
-        text = "request is too large";
-    err_set(err, code, "%s", text);
+        err_set(err, code, STORE_NO_SPACE);
+    else
+        err_set(err, code, "%s", code == ERR_TOO_BIG ? "request is too large" : err_text(code));
 }
 
 static struct txn txn_start(struct store *store, const struct entry_request *request)
@@ -790,6 +788,7 @@ static void result_init(struct store_result *ret)
     memset(ret, 0, offsetof(struct store_result, err));
     ret->err.code = ERR_OK;
     ret->err.text[0] = 0;
+    ret->err.cause = ERR_CAUSE_NONE;
 }
 
 enum err_code store_apply(struct store *store, const struct entry *entry, bool want,

@@ -145,7 +145,7 @@ static void end(struct watch_hub *hub, struct watcher *watcher, enum err_code co
     if (code == ERR_COMPACTED) {
         watcher->compact_revision =
             store_watch_floor(hub->store) + MUTANT(WATCH_FLOOR_TOO_HIGH);
-        err_set(&watcher->watch->err, code, "mvcc: required revision has been compacted");
+        (void)kv_refuse_compacted(&watcher->watch->err);
     } else if (watcher->watch->err.code != code) {
         err_set(&watcher->watch->err, code, "%s", err_text(code));
     }

@@ -28,6 +28,11 @@ bool bytes_equal(struct bytes left, struct bytes right)
            (left.size == 0 || memcmp(left.data, right.data, left.size) == 0);
 }
 
+bool bytes_ends_with(struct bytes whole, struct bytes suffix)
+{
+    return whole.size >= suffix.size && bytes_equal(bytes_skip(whole, whole.size - suffix.size), suffix);
+}
+
 bool bytes_starts_with(struct bytes whole, struct bytes prefix)
 {
     return whole.size >= prefix.size &&

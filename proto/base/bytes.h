@@ -39,6 +39,7 @@ int bytes_compare(struct bytes left, struct bytes right);
 int bytes_compare_items(const void *left, const void *right);
 bool bytes_equal(struct bytes left, struct bytes right);
 bool bytes_starts_with(struct bytes whole, struct bytes prefix);
+bool bytes_ends_with(struct bytes whole, struct bytes suffix);
 /* The rest after the first count bytes (empty when there are fewer). */
 struct bytes bytes_skip(struct bytes whole, size_t count);
 /* The size of the character that text, which is not empty, begins with in UTF-8; 0: it begins with none. */

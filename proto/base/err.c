@@ -56,8 +56,30 @@ enum err_code err_set(struct err *err, enum err_code code, const char *format, .
         vsnprintf(err->text, sizeof err->text, format, args);
         va_end(args);
         err->code = code;
+        err->cause = ERR_CAUSE_NONE;
     }
     return code;
+}
+
+enum err_code err_set_cause(struct err *err, enum err_code code, enum err_cause cause,
+                            const char *format, ...)
+{
+    if (err) {
+        va_list args;
+        va_start(args, format);
+        vsnprintf(err->text, sizeof err->text, format, args);
+        va_end(args);
+        err->code = code;
+        err->cause = cause;
+    }
+    return code;
+}
+
+enum err_code err_copy(struct err *err, const struct err *from)
+{
+    if (err)
+        *err = *from;
+    return from->code;
 }
 
 static void format_with_paths(struct err *err, const char *format, va_list args)
@@ -77,6 +99,7 @@ enum err_code err_set_path(struct err *err, enum err_code code, const char *form
         format_with_paths(err, format, args);
         va_end(args);
         err->code = code;
+        err->cause = ERR_CAUSE_NONE;
     }
     return code;
 }
@@ -107,6 +130,7 @@ enum err_code err_set_errno(struct err *err, int errnum, const char *format, ...
         size_t used = strlen(err->text);
         snprintf(err->text + used, sizeof err->text - used, ": %s", strerror(errnum));
         err->code = code;
+        err->cause = ERR_CAUSE_NONE;
     }
     return code;
 }

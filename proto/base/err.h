@@ -75,9 +75,32 @@ enum err_code {
 
 #define ERR_TEXT_SIZE 384
 
-/* What went wrong, for a person: lower case, no full stop, subject in quotes, error first. */
+/* Tells errors of one code apart, for a caller that treats them differently. The text is no help
+ * there, because it can contain a user's path or message.
+ *
+ * The local socket and the API send these numbers, so new ones go to the end. A server of release
+ * 2.0 sends none: whoever reads a cause must also be right for ERR_CAUSE_NONE. */
+enum err_cause {
+    ERR_CAUSE_NONE,
+    ERR_CAUSE_BELOW_FLOOR,       /* COMPACTED: the history begins after the revision */
+    ERR_CAUSE_ERASED,            /* COMPACTED: the revision exists, but this content is erased */
+    ERR_CAUSE_RENAME_KEYS,       /* TOO_WIDE: by the setting rename_keys */
+    ERR_CAUSE_RENAME_BYTES,      /* TOO_WIDE: by the setting rename_bytes */
+    ERR_CAUSE_STORE_REPLACED,    /* BUSY: a backup can succeed when it starts over */
+    ERR_CAUSE_NO_MEMBER_FOUND,   /* NO_LEADER: no member runs or is configured on this host */
+    ERR_CAUSE_WRONG_RECORD_SIZE, /* CORRUPT: LevelDB takes this damage for the end of a MANIFEST */
+    ERR_CAUSE_NO_LINK_SOURCE,    /* NOT_FOUND: the key that was to get a further name */
+    ERR_CAUSE_LEASE_EXISTS,      /* EXISTS: a grant names the id of another lease */
+    ERR_CAUSE_LEASE_TOO_LONG,    /* TOO_BIG: the time to live of a grant */
+    ERR_CAUSE_VALUE_LOST,        /* SESSION_LOST: applied, but the response cannot be made */
+    ERR_CAUSE_AUTH = 128,        /* plus an enum auth_refusal (proto/auth.h) */
+    ERR_CAUSE_MAX = 255,
+};
+
+/* What went wrong. text is for a person: lower case, no full stop, subject in quotes, error first. */
 struct err {
     enum err_code code;
+    enum err_cause cause;
     char text[ERR_TEXT_SIZE];
 };
 
@@ -92,6 +115,13 @@ enum grpc_status err_grpc(enum err_code code);
 enum err_code err_set(struct err *err, enum err_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* As err_set, which sets ERR_CAUSE_NONE. */
+enum err_code err_set_cause(struct err *err, enum err_code code, enum err_cause cause,
+                            const char *format, ...) __attribute__((format(printf, 4, 5)));
+
+/* Copies from into *err (may be NULL), and returns its code. */
+enum err_code err_copy(struct err *err, const struct err *from);
+
 /* As err_set for a text with paths of files: shows the name of an anchor instead of its route (anchor.h). */
 enum err_code err_set_path(struct err *err, enum err_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -101,7 +131,7 @@ enum err_code err_set_path(struct err *err, enum err_code code, const char *form
 enum err_code err_set_errno(struct err *err, int errnum, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Puts "<prefix>: " before the text that is there already; returns err->code (code if err is NULL). */
+/* Puts "<prefix>: " before the text that is there already, keeps the cause, and returns code. */
 enum err_code err_wrap(struct err *err, enum err_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

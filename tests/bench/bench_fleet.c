@@ -288,7 +288,6 @@ static void host_put(struct host *host, struct bytes key, struct bytes value)
 static struct feed_position on_begin(void *context)
 {
     struct feed_position position = ((struct host *)context)->position;
-    position.takes_jumps = true; /* or a baseline of 1.2 would send whole copies */
     return position;
 }
 
@@ -404,8 +403,7 @@ static void host_init(struct host *host, size_t number)
 {
     (void)snprintf(host->name, sizeof host->name, "feed%zu", number);
     key_draw(host->key.bytes, sizeof host->key.bytes);
-    host->report = (struct host_report){
-        .hook.outcome = HOOK_SUCCEEDED, .version = "bench", .takes_tests = true};
+    host->report = (struct host_report){.hook.outcome = HOOK_SUCCEEDED, .version = "bench"};
     host_queue(host);
 }
 

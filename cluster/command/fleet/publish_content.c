@@ -15,7 +15,6 @@ struct comparer {
     const struct source_entry *const *counterparts;
     bool *is_equal;
     struct err *err;
-    bool is_range_refused;
     struct buf local; /* scratch space */
 };
 
@@ -105,8 +104,7 @@ static size_t find_page_end(const struct comparer *comparer, size_t first)
     uint64_t size = 0, unneeded = 0;
     size_t last = first;
     /* The folder's neighbours, such as "/app.old", lie between its own key and those below it. */
-    if (comparer->is_range_refused ||
-        bytes_equal(stored_at(comparer, first)->key, plan->location->scope.key))
+    if (bytes_equal(stored_at(comparer, first)->key, plan->location->scope.key))
         return first;
     for (size_t i = first; i < plan->current.count; i++) {
         const struct history_difference *stored = stored_at(comparer, i);
@@ -130,11 +128,7 @@ static enum err_code read_page(struct comparer *comparer, size_t first, struct k
     buf_append_u8(&comparer->local, 0);
     range.range_end = buf_bytes(&comparer->local);
     range.any_total = true;
-    enum err_code code = read_range(comparer, range, BYTES_EMPTY, ret);
-    comparer->is_range_refused = code == ERR_DENIED;
-    return code == ERR_DENIED
-               ? read_range(comparer, (struct kv_range){.key = range.key}, BYTES_EMPTY, ret)
-               : code;
+    return read_range(comparer, range, BYTES_EMPTY, ret);
 }
 
 static enum err_code compare_whole(struct comparer *comparer, const struct source_entry *entry,

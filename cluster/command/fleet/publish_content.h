@@ -1,8 +1,7 @@
 /* Compares the content of a source's files and links with that in the cluster's folder.
  *
  * Each request is a round trip, so small files are read in pages: ranges of keys at the revision of
- * the plan. If the member refuses a range, as those up to 1.2 do for a publishing credential, each
- * file is read alone.
+ * the plan.
  */
 #ifndef CLUSTER_COMMAND_FLEET_PUBLISH_CONTENT_H
 #define CLUSTER_COMMAND_FLEET_PUBLISH_CONTENT_H

@@ -115,7 +115,7 @@ bool staged_files_explain_missing_pin(struct client *client, const struct rollou
             ret,
             "the confirmed files cannot be pinned, so no change can be undone after a "
             "compaction: %s; raise it with \"concordfs config set %s NUMBER\"",
-            why.text, strstr(why.text, "rename_bytes") ? "rename_bytes" : "rename_keys");
+            why.text, why.cause == ERR_CAUSE_RENAME_BYTES ? "rename_bytes" : "rename_keys");
     else if (code == ERR_COMPACTED)
         buf_append_format(ret, "the confirmed files had no pin and are compacted, so the changes "
                                "cannot be undone; correct them with a new change");

@@ -177,10 +177,11 @@ static enum err_code ask(struct erase_command *command, struct history_query que
                        "%s, so nothing was erased; check its spelling. If its history was "
                        "compacted, \"concordfs compact --scrub 1\" removes that from the disks",
                        arena_text(&command->arena, bytes_of_text(err->text)));
-    if (code == ERR_INVALID && strstr(err->text, "unknown kind"))
-        return err_set(err, ERR_NOT_CAPABLE,
-                       "the member runs an older program: upgrade it, or delete the history of all "
-                       "files with \"concordfs compact --scrub\"");
+    const struct status_report *status;
+    if (code == ERR_INVALID && query.kind > HISTORY_ERASE_PLAN &&
+        !client_read_status(&command->invocation.client, &status, &(struct err){0}) &&
+        !status_report_has_text(status, STATUS_VERSION, PACKAGE_VERSION))
+        return err_wrap(err, code, "the member runs another release; upgrade it first");
     return code;
 }
 

@@ -388,7 +388,8 @@ static enum err_code begin(struct command_log *log, struct err *err)
         return err_set(err, ERR_FUTURE, "the revision is in the future");
     log->query.containing = finishing_find_save(log->client, query->containing);
     if (query->containing <= range.floor)
-        return err_set(err, ERR_COMPACTED, "the state before the revision has been compacted");
+        return err_set_cause(err, ERR_COMPACTED, ERR_CAUSE_BELOW_FLOOR,
+                             "the state before the revision has been compacted");
     return start_containing(log, newest, err);
 }
 

@@ -233,17 +233,6 @@ void invocation_warn_if_unknown(struct invocation *invocation)
                         "is not a file or folder, now or in the history");
 }
 
-static void explain_limit(const struct err *cause, struct err *ret)
-{
-    static const char *const settings[] = {"rename_keys", "rename_bytes"};
-    for (size_t i = 0; i < ARRAY_COUNT(settings); i++)
-        if (strstr(cause->text, settings[i]))
-            err_set(ret, ERR_TOO_WIDE,
-                    "%s; nothing was changed. Choose a smaller folder, or raise the limit with "
-                    "\"concordfs config set %s NUMBER\"",
-                    cause->text, settings[i]);
-}
-
 int invocation_fail(struct invocation *invocation, enum err_code code, const struct err *err)
 {
     char time[LOCAL_TIME_SIZE];
@@ -252,16 +241,17 @@ int invocation_fail(struct invocation *invocation, enum err_code code, const str
     /* The time is arbitrary: only the floor and the newest revision of the result are needed. */
     struct history_query query = {
         .kind = HISTORY_TIMES, .serializable = true, .times = &(kv_time){1}, .time_count = 1};
-    if (code == ERR_TOO_WIDE)
-        explain_limit(err, &explained);
+    if (err->cause == ERR_CAUSE_RENAME_KEYS || err->cause == ERR_CAUSE_RENAME_BYTES)
+        err_set(&explained, code,
+                "%s; nothing was changed. Choose a smaller folder, or raise the limit with "
+                "\"concordfs config set %s NUMBER\"",
+                err->text, err->cause == ERR_CAUSE_RENAME_KEYS ? "rename_keys" : "rename_bytes");
     if (code == ERR_NO_SPACE)
         err_set(&explained, code,
                 "%s; if \"concordfs status\" shows that the quota is full, raise it with "
                 "\"concordfs config set quota SIZE\"",
                 err->text[0] ? err->text : err_text(code));
-    bool is_compacted =
-        code == ERR_COMPACTED && !strstr(err->text, "pin") && !erased_is_cause(code, err);
-    if ((!is_compacted && code != ERR_FUTURE) ||
+    if ((err->cause != ERR_CAUSE_BELOW_FLOOR && code != ERR_FUTURE) ||
         client_query_history(&invocation->client, &query, &result, &ignored) != ERR_OK)
         return cmd_fail_reading(invocation->command, code, &explained);
     if (code == ERR_FUTURE)

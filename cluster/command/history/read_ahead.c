@@ -23,8 +23,8 @@ static size_t end_of_run(const struct read_ahead *ahead, size_t first)
 bool read_ahead_is_due(const struct read_ahead *ahead, struct history_scope scope, kv_rev last)
 {
     size_t count = revision_count(ahead);
-    return !ahead->is_refused && (!count || last < revisions_of(ahead)[count - 1] ||
-                                  !history_scope_equal(&scope, &ahead->scope));
+    return !count || last < revisions_of(ahead)[count - 1] ||
+           !history_scope_equal(&scope, &ahead->scope);
 }
 
 size_t read_ahead_begin(struct read_ahead *ahead, struct history_scope scope)
@@ -85,8 +85,7 @@ enum err_code read_ahead_send(struct read_ahead *ahead, struct client *client, b
         keep_result(ahead, &result);
     else
         buf_clear(&ahead->runs);
-    ahead->is_refused = code == ERR_INVALID;
-    return ahead->is_refused ? ERR_OK : code;
+    return code;
 }
 
 /* ---- results ---- */

@@ -15,7 +15,6 @@
 /* Zeroed memory has no runs. */
 struct read_ahead {
     struct history_scope scope;
-    bool is_refused;    /* the member does not know the query */
     struct buf runs;    /* of kv_rev; after the request, only those that the member has compared */
     size_t taken_count; /* revisions since the request */
     struct change_list changes; /* its arena also has scope and priors */

@@ -29,10 +29,9 @@ static void use_zone(struct bytes zone)
 
 static json_t *error_of(enum err_code code, const struct err *err)
 {
-    const char *text = code == ERR_FUTURE ? "this revision does not exist yet"
-                       : strncmp(err->text, "mvcc:", strlen("mvcc:")) == 0
-                           ? "this revision was compacted"
-                           : err->text;
+    const char *text = code == ERR_FUTURE                    ? "this revision does not exist yet"
+                       : err->cause == ERR_CAUSE_BELOW_FLOOR ? "this revision was compacted"
+                                                             : err->text;
     const char *kind = code == ERR_NOT_FOUND                       ? "missing"
                        : code == ERR_COMPACTED                     ? "compacted"
                        : code == ERR_INVALID || code == ERR_FUTURE ? "invalid"

@@ -12,8 +12,6 @@
 #include "proto/base/mutant.h"
 #include "proto/job.h"
 
-#define UNDO_MESSAGE ROLLBACK_MESSAGE "%" PRId64 ": "
-
 /* ---- requests ---- */
 
 static void restore(struct work *work, kv_rev unchanged_since, struct bytes kept_paths)
@@ -21,7 +19,8 @@ static void restore(struct work *work, kv_rev unchanged_since, struct bytes kept
     struct rollout_folder *folder = work->folder;
     const struct rollout_record *record = &work->record;
     struct buf message = {0};
-    buf_append_format(&message, UNDO_MESSAGE "%s", record->target, record->cause);
+    buf_append_format(&message, "rollback of revision %" PRId64 ": %s", record->target,
+                      record->cause);
     if (record->ending.kind == ROLLOUT_ACTION_ABORT && record->ending.reason[0])
         buf_append_format(&message, ": %s", record->ending.reason);
     folder->request = FOLDER_RESTORE;
@@ -74,16 +73,13 @@ static void identify_change(struct work *work)
 static bool is_own_restore(struct rollout_folder *folder)
 {
     const struct history_result *found = folder->task.request.history;
-    struct buf message = {0};
     struct note note;
     if (folder->task.code || found->count == 0 ||
         !note_decode(found->points[0].note, &folder->task.request.arena, &note))
         return false;
-    buf_append_format(&message, UNDO_MESSAGE, folder->target);
-    bool is_own = note.action == HISTORY_RESTORE && !note.author.has_uid &&
-                  bytes_starts_with(note.message, buf_bytes(&message));
-    buf_release(&message);
-    return is_own;
+    /* The leader also rolls back guarded publishes, whose folder may overlap with this one. */
+    return rollout_is_rollback(&note) && rollout_is_author(&note.author) &&
+           note.author.rollback != AUTHOR_GUARDED_ROLLBACK;
 }
 
 void folder_on_identified(struct rollout_folder *folder)

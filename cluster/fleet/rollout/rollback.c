@@ -86,14 +86,14 @@ struct history_change rollback_change(struct rollback *rollback)
                                    .may_be_empty = true,
                                    .unchanged_since = rollback->published,
                                    .edits = buf_bytes(&rollback->edits),
-                                   .has_new_times = rollback->is_guarded,
+                                   .has_new_times = true,
                                    .ends_guard =
                                        rollback->is_guarded && !MUTANT(GUARD_ROLLS_BACK_TWICE)};
 }
 
 void rollback_format_message(const struct rollback *rollback, struct buf *ret)
 {
-    buf_append_format(ret, ROLLBACK_MESSAGE "%" PRId64, rollback->published);
+    buf_append_format(ret, "rollback of revision %" PRId64, rollback->published);
 }
 
 void rollback_reset(struct rollback *rollback)

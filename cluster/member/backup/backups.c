@@ -50,8 +50,9 @@ static enum err_code check_store(const struct common *common, struct err *err)
         return err_set(err, ERR_CLOSING,
                        "the member is stopping; save the backup from another member");
     if (common_store_is_held(common))
-        return err_set(err, ERR_BUSY,
-                       BACKUP_STORE_REPLACED "; save the backup later, or from another member");
+        return err_set_cause(
+            err, ERR_BUSY, ERR_CAUSE_STORE_REPLACED,
+            "the member replaces its store; save the backup later, or from another member");
     return ERR_OK;
 }
 

@@ -25,9 +25,6 @@
 /* The gRPC method that records a good backup. Its request is empty. */
 #define BACKUP_SAVED_PATH "/concordfs.Backups/Saved"
 
-/* In the error of a backup that can succeed when it starts over. */
-#define BACKUP_STORE_REPLACED "the member replaces its store"
-
 struct backup;
 struct space;
 

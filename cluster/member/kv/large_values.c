@@ -64,7 +64,7 @@ static void finish(struct completion *completion, enum err_code code)
 {
     struct kv_request *txn = completion->txn;
     if (code != ERR_OK && completion->lacking.writes)
-        code = err_set(&txn->err, ERR_SESSION_LOST, KV_VALUE_LOST);
+        code = err_set_cause(&txn->err, ERR_SESSION_LOST, ERR_CAUSE_VALUE_LOST, KV_VALUE_LOST);
     else if (code == ERR_TOO_BIG)
         err_set(&txn->err, code, "the values have more than %llu MiB; read them from a mount",
                 VALUE_BY_NAME_MAX / MIB);

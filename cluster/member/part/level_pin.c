@@ -37,14 +37,6 @@ bool level_store_is_current(const struct common *common)
            store_applied_term(common->store) == raft_current_term(common->raft);
 }
 
-static bool has_older_leader(const struct common *common)
-{
-    struct peer_status leader;
-    return raft_role(common->raft) == RAFT_FOLLOWER && raft_leader(common->raft) != RAFT_NOBODY &&
-           common_hears(common, raft_leader(common->raft), &leader) &&
-           leader.level <= LEVEL_SERVED && level_store_is_current(common);
-}
-
 enum level_state level_state_of(const struct common *common)
 {
     unsigned level = common->membership.level, served = level_served_by(common), limit = served;
@@ -52,9 +44,7 @@ enum level_state level_state_of(const struct common *common)
         return LEVEL_STATE_SERVING;
     if (!common_store_is_held(common) && !level_pin_limit(common->store, level, served, &limit))
         return LEVEL_STATE_UNREADABLE;
-    if (limit < served)
-        return LEVEL_STATE_HELD;
-    return has_older_leader(common) ? LEVEL_STATE_UNSURE : LEVEL_STATE_RISING;
+    return limit < served ? LEVEL_STATE_HELD : LEVEL_STATE_RISING;
 }
 
 const char *level_problem(enum level_state state)
@@ -62,10 +52,6 @@ const char *level_problem(enum level_state state)
     if (state == LEVEL_STATE_HELD)
         return "the feature level is held below 8, so nothing can be saved: run "
                "\"concordfs del " LEVEL_PIN_KEY "\", or go back to the earlier release";
-    if (state == LEVEL_STATE_UNSURE)
-        return "the feature level is still below 8, so nothing can be saved here: let an upgraded "
-               "voter lead with \"concordfs member transfer NAME\", or remove the members that are "
-               "gone";
     if (state == LEVEL_STATE_UNREADABLE)
         return "the feature level is still below 8, and this member cannot read its store, so "
                "nothing can be saved here: see \"concordfs status\"";

@@ -31,7 +31,6 @@ bool level_store_is_current(const struct common *common);
 enum level_state {
     LEVEL_STATE_SERVING,
     LEVEL_STATE_RISING,
-    LEVEL_STATE_UNSURE,
     LEVEL_STATE_UNREADABLE,
     LEVEL_STATE_HELD
 };

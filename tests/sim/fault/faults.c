@@ -94,7 +94,7 @@ static void cut_everyones_power(struct world *world)
         faults_count(world, WORLD_everyone_lost_power);
 }
 
-/* Members refuse a peer below LEVEL_SERVED, so all are upgraded at once. They are killed, and their logs may differ. */
+/* Members refuse a peer below LEVEL_REQUIRED, so all are upgraded at once. They are killed, and their logs may differ. */
 static void upgrade_everyone(struct world *world)
 {
     world->old_until_ns = 0;

@@ -73,7 +73,8 @@ static void dial(struct daemon *daemon)
         daemon->member = (daemon->member + 1) % MEMBER_COUNT;
     if (!cluster_has_member(site, daemon->member) || !machine_is_reachable(daemon->machine, true)) {
         close_link(daemon, "no member answers", draw(site, DIAL_PAUSE_MAX_MS));
-        host_note_outage(&daemon->process.host, &(struct err){ERR_NO_LEADER, "no member answers"});
+        host_note_outage(&daemon->process.host,
+                         &(struct err){.code = ERR_NO_LEADER, .text = "no member answers"});
         return;
     }
     struct feed_position position = mirror_connect(fed_mirror(daemon), &daemon->stream);

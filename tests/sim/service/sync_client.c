@@ -175,7 +175,7 @@ static struct files read_files(struct daemon *daemon, const struct run *run)
 
 static void stop(struct daemon *daemon)
 {
-    static const struct err canceled = {ERR_CANCELED, "--once is interrupted"};
+    static const struct err canceled = {.code = ERR_CANCELED, .text = "--once is interrupted"};
     sync_output_leave(&daemon->process.sync,
                       daemon->process.host.options.is_once ? &canceled : NULL);
 }

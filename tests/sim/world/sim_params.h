@@ -105,11 +105,10 @@
     X(bulk_kib, 0, 0, "of each")                                                                   \
     X(rot, 0, 200, "of values or a table, which checksums reveal")                                 \
     X(verify, 0, 40, "an operator runs it")                                                        \
-    X(old_logs, 0, 800, "chance, of 1000, that all begin below LEVEL_SERVED, and upgrade at once") \
-    X(old_level, 0, 7, "that their programs know")                                                 \
+    X(old_logs, 0, 800, "chance, of 1000, that all begin before release 2.0, and upgrade at once") \
+    X(old_level, 0, 8, "that their programs know")                                                 \
     X(erasures, 0, 150, "of 1000 operations: erasures, and secrets for them")                      \
     X(held_walks, 0, 1000, "of 1000 starts, those with a mount that delays compactions")           \
-    X(older, 0, 1500, "of 1000 old programs, those that know only LEVEL_SERVED")                   \
     X(huge_keys, 0, 40, "with large_bytes; 0: one, and the files never fill the quota")            \
     X(upgrade_after, 0, 0, "operations, old hosts are restarted one by one; 0: only by chance")
 

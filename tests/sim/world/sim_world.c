@@ -101,10 +101,7 @@ static unsigned draw_level(struct world *world)
         return (unsigned)PARAM(world->params, old_level);
     bool is_old = world->host_count <= (size_t)PARAM(world->params, members) &&
                   (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, old);
-    if (!is_old)
-        return LEVEL_KNOWN;
-    bool is_older = (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, older);
-    return is_older ? LEVEL_SERVED : LEVEL_KNOWN - 1;
+    return is_old ? LEVEL_KNOWN - 1 : LEVEL_KNOWN;
 }
 
 struct sim_host *world_new_host(struct world *world)
@@ -168,7 +165,7 @@ static void start_failed(struct world *world, struct sim_host *host)
 
 bool world_may_upgrade(const struct world *world, const struct sim_host *host)
 {
-    return host->level >= LEVEL_SERVED && host->level < LEVEL_KNOWN &&
+    return host->level >= LEVEL_REQUIRED && host->level < LEVEL_KNOWN &&
            (int64_t)clients_count_asked(world->clients) >= PARAM(world->params, upgrade_after);
 }
 

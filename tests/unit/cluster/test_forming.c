@@ -553,20 +553,20 @@ static void the_level_waits_for_the_last_member(void **state)
     begin(14);
     for (uint64_t i = 1; i <= 3; i++) {
         format_first(i, 3);
-        places[i].host.level = LEVEL_SERVED;
+        places[i].host.level = LEVEL_REQUIRED;
         up(i);
     }
     assert_true(run_until(has_leader));
     restart_with(1, LEVEL_KNOWN);
     restart_with(2, LEVEL_KNOWN);
     run_for(5 * NS_PER_S);
-    assert_int_equal(level_of(1), LEVEL_SERVED);
+    assert_int_equal(level_of(1), LEVEL_REQUIRED);
     down(3);
     run_for(5 * NS_PER_S);
-    assert_int_equal(level_of(1), LEVEL_SERVED);
+    assert_int_equal(level_of(1), LEVEL_REQUIRED);
     up(3);
     run_for(5 * NS_PER_S);
-    assert_int_equal(level_of(1), LEVEL_SERVED);
+    assert_int_equal(level_of(1), LEVEL_REQUIRED);
     restart_with(3, LEVEL_KNOWN);
     assert_true(run_until(all_three_have_the_level));
     end();

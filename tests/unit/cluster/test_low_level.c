@@ -32,7 +32,7 @@ static int setup_old(void **state)
     return 0;
 }
 
-/* The member never proposes a rise, as a leader of 1.2 does not while it misses a member. */
+/* The member proposes no rise until the test resets again_ns. */
 static void start_without_rise(struct sim_host *host, unsigned level)
 {
     host->level = level;
@@ -80,20 +80,6 @@ static enum err_code await_code(struct put *put)
     return put->code;
 }
 
-static void a_write_that_waited_for_an_election_may_be_repeated(void **state)
-{
-    (void)state;
-    struct sim_host *host = upgrade_one();
-    static struct put early, late;
-    submit(host, &early);
-    start_others(LEVEL_SERVED);
-    AWAIT(host->node->upgrade.state == LEVEL_STATE_UNSURE, RISE_NS);
-    assert_non_null(early.request.owner);
-    submit(host, &late);
-    assert_err(await_code(&early), NO_LEADER);
-    assert_err(await_code(&late), READ_ONLY);
-}
-
 static void damage_is_not_taken_for_a_limit(void **state)
 {
     (void)state;
@@ -128,7 +114,6 @@ static void a_repaired_leader_raises_the_level(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        OLD_CLUSTER(a_write_that_waited_for_an_election_may_be_repeated),
         OLD_CLUSTER(damage_is_not_taken_for_a_limit),
         OLD_CLUSTER(a_repaired_leader_raises_the_level),
     };

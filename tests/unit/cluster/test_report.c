@@ -1,4 +1,4 @@
-/* What a command receives of a status, from this release and from others. */
+/* What a command receives of a status. */
 #include "proto/kv_pb.h"
 #include "proto/status.h"
 #include "tests/test.h"
@@ -13,7 +13,7 @@ static struct status_report *transmit(struct status_report *report)
     struct bytes message = arena_copy(report->arena, bytes_skip(buf_bytes(&frame), 4));
     buf_release(&frame);
     assert_ok(socket_response_decode(message, report->arena, &response, NULL));
-    assert_true(response.report && response.report != report && response.report->is_complete);
+    assert_true(response.report && response.report != report);
     return response.report;
 }
 
@@ -34,20 +34,7 @@ static void assert_same_fields(const struct status_report *one, const struct sta
     assert_true(!a && !b);
 }
 
-/* Removes what a daemon of 1.2.1 does not send. */
-static void make_older(struct status_report *report)
-{
-    for (struct status_field *field = report->fields; field; field = field->next) {
-        if (field->type == STATUS_TEXT)
-            field->number = 0;
-        else
-            field->text = "";
-        if (field->problem == STATUS_PROBLEM_SCRUB_STALLED)
-            field->problem = STATUS_PROBLEM_NONE;
-    }
-}
-
-/* Checks that a command gets the same fields from both releases, with these codes of problems. */
+/* Checks that a command gets the fields that the daemon has, with these codes of problems. */
 static void check_status(const struct kv_status *status, struct bytes codes)
 {
     struct arena arena = {0};
@@ -55,9 +42,6 @@ static void check_status(const struct kv_status *status, struct bytes codes)
     const struct status_writer to = {.text = &text, .report = status_report_new(&arena)};
     status_write(&to, status, "/data\nfolder");
     struct status_report *received = transmit(to.report);
-    assert_same_fields(received, to.report);
-    make_older(received);
-    status_report_complete(received, buf_bytes(&text));
     assert_same_fields(received, to.report);
     for (const struct status_field *field = received->fields; field; field = field->next)
         if (field->problem)

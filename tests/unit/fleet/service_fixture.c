@@ -294,7 +294,6 @@ struct host_request hello(uint8_t secret)
                                            .secret = {secret},
                                            .machine = {1},
                                            .name = "web",
-                                           .sends_keepalives = true,
                                            .accepts_quiet = true},
                                  .report.version = PACKAGE_VERSION};
 }

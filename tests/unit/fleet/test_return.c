@@ -74,10 +74,8 @@ static void subscribe(void)
 {
     cut_off();
     struct feed_position position = mirror_connect(host.mirror, &host.feeder);
-    if (is_old_member) {
-        position.takes_return_jumps = false;
+    if (is_old_member)
         position.returned_from = (struct feed_point){0};
-    }
     feeds_subscribe(feeds, &host.subscriber, BYTES_LITERAL(FOLDER), &position);
 }
 

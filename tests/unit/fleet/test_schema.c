@@ -24,8 +24,7 @@ static const struct host_report full_report = {
     .version = "0.3.0",
     .problem = "disk full"};
 
-static const struct feed_position full_position = {
-    7, {300, -2}, 1700000000000000000, true, false, 0, false, {0}};
+static const struct feed_position full_position = {7, {300, -2}, 1700000000000000000, true, 0, {0}};
 
 static struct buf encoded;
 
@@ -241,7 +240,6 @@ static void positions_match_the_schema(void **state)
     (void)state;
     const char *hex = "080710ac0218feffffffffffffffff01208080a8b1e39fe7cb17280140014809500a";
     struct feed_position position = full_position;
-    position.takes_return_jumps = true;
     position.returned_from = (struct feed_point){9, 10};
     feed_position_encode(&position, &encoded);
     assert_true(feed_position_decode(expect_bytes(hex), &position));
@@ -251,8 +249,7 @@ static void positions_match_the_schema(void **state)
     message.time = position.point.time;
     message.adopted = position.adopted;
     message.wants_seed = position.wants_seed;
-    message.takes_jumps = position.takes_jumps;
-    message.takes_return_jumps = position.takes_return_jumps;
+    message.takes_return_jumps = true;
     message.returned_from = position.returned_from.revision;
     message.returned_from_time = position.returned_from.time;
     message_append(&message.base, &encoded);

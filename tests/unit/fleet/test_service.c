@@ -371,7 +371,7 @@ static void a_copy_is_chosen_only_without_the_original(void **state)
     size_t copy = 0, other = 1;
     assert_false(cluster_choice_note(&choice, CLUSTER_DECLINED, 2, &copy));
     assert_false(cluster_choice_note(&choice, CLUSTER_REACHED, 2, &other)); /* without a quorum */
-    struct err failure = {ERR_NO_LEADER, "timed out"};
+    struct err failure = {.code = ERR_NO_LEADER, .text = "timed out"};
     cluster_choice_explain(&choice, &failure);
     assert_non_null(strstr(failure.text, "gives all hosts the restored files): timed out"));
     assert_false(cluster_choice_note(&choice, CLUSTER_DECLINED, 2, &copy));
@@ -488,20 +488,20 @@ static void only_a_displaced_host_that_returns_is_a_clone(void **state)
     assert_false(the.has_problem);
 }
 
-/* Releases 0.5 to 0.7 are known by their report, and earlier ones by their hello. */
+/* Releases 0.5 to 1.2 are known by their report, and earlier ones by their hello. */
 static void test_old_hosts_are_refused(void **state)
 {
     struct host_request request = hello(1);
     (void)state;
     (void)invite(1, "web", 3, 1);
     request.hello.accepts_quiet = false;
-    assert_refused(join(1, request), "0.7 or earlier");
+    assert_refused(join(1, request), "before 2.0");
     request = hello(1);
     request.has_report = true;
-    strcpy(request.report.version, "0.7.0");
-    assert_refused(join(2, request), "0.7 or earlier");
+    strcpy(request.report.version, "1.2.1");
+    assert_refused(join(2, request), "before 2.0");
     assert_false(is_enrolled(1) || is_enrolled(2));
-    strcpy(request.report.version, "0.8.0");
+    strcpy(request.report.version, "2.0.0");
     assert_true(has(join(3, request), "inside"));
 }
 

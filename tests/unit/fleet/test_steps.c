@@ -43,7 +43,6 @@ static void report(struct fleet *fleet, size_t host, kv_rev revision, enum hook_
         .cluster_id = CLUSTER,
         .revision = revision,
         .hook = {outcome, revision, revision, .exit_status = 1, .message = "bad\nline"},
-        .takes_tests = true,
         .has_probe = fleet->has_probes,
         .tested = fleet->entries[host].report.tested};
     if (fleet->has_probes)

@@ -559,17 +559,17 @@ static void test_the_level_rises_while_connected(void **state)
 }
 
 /* The cluster's own level is no higher than that of member 2. */
-static void test_a_peer_below_the_served_level_is_refused(void **state)
+static void test_a_peer_below_the_required_level_is_refused(void **state)
 {
     (void)state;
     member_crash(2);
-    members[2].level = LEVEL_SERVED - 1;
+    members[2].level = LEVEL_REQUIRED - 1;
     member_start(2);
     acquaint(1, 2);
     run_ms(2000);
     assert_false(status_of(1, 2).connected || status_of(1, 2).heard);
     assert_int_equal(members[2].why, PEER_REFUSED_VERSION);
-    assert_non_null(strstr(members[2].refused_text, "runs concordfs 0.6 or earlier"));
+    assert_non_null(strstr(members[2].refused_text, "runs a release before 2.0: install 2.0 first, or stop all members"));
 }
 
 static void test_listen_errors(void **state)
@@ -646,7 +646,7 @@ int main(void)
         TEST(test_forgotten),
         TEST(test_new_address),
         TEST(test_the_level_rises_while_connected),
-        TEST(test_a_peer_below_the_served_level_is_refused),
+        TEST(test_a_peer_below_the_required_level_is_refused),
         TEST(test_listen_errors),
         TEST(test_bad_address),
         TEST(test_close),

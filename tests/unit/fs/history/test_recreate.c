@@ -19,16 +19,17 @@ static void create_folder(struct sim_mount *mount, uid_t uid)
     set_folder_owner(mount, uid);
 }
 
-/* Restores /d with the message by which a mount recognizes the rollback of a rollout. */
-static void roll_back(struct sim_mount *mount, kv_rev base)
+/* Restores /d. Only the field tells a rollback from a user's restore with the same message. */
+static void restore(struct sim_mount *mount, kv_rev base, enum author_rollback rollback)
 {
+    const struct author author = {.has_uid = true, .rollback = rollback};
     const struct history_change change = {.action = HISTORY_RESTORE,
                                           .scope = {HISTORY_TREE, BYTES_LITERAL("/d")},
                                           .revision = base,
                                           .may_be_empty = true,
-                                          .message = BYTES_LITERAL(ROLLBACK_MESSAGE "1")};
+                                          .message = BYTES_LITERAL("rollback of revision 1")};
     const struct kv_request request = {
-        .kind = KV_HISTORY_CHANGE, .change = &change, .privileged = true};
+        .kind = KV_HISTORY_CHANGE, .change = &change, .author = &author, .privileged = true};
     struct store_result result = {0};
     kv_direct_apply(&mount->direct, kv_direct_encode_write(&mount->direct, &request), &result);
     assert_ok(result.code);
@@ -36,7 +37,7 @@ static void roll_back(struct sim_mount *mount, kv_rev base)
     sim_mount_settle(mount);
 }
 
-enum removal { REMOVES_FILE, REMOVES_FOLDER };
+enum removal { REMOVES_FILE, REMOVES_FOLDER, USER_REMOVES_FILE };
 
 /* Returns an open rewrite of d/f, which a rollback has removed. The folder belonged to OWNER. */
 static struct sim_file rewrite_during_rollback(struct sim_mount *mount, enum removal removal)
@@ -49,7 +50,8 @@ static struct sim_file rewrite_during_rollback(struct sim_mount *mount, enum rem
     assert_int_equal(sim_open(mount, node_at(mount, "d/f"), O_WRONLY | O_TRUNC, P1, &file), 0);
     assert_int_equal(sim_truncate(mount, file.node, NULL, 0, P1), 0);
     assert_int_equal(sim_write(mount, &file, 0, "new"), 0);
-    roll_back(mount, removal == REMOVES_FOLDER ? before_folder : before_file);
+    restore(mount, removal == REMOVES_FOLDER ? before_folder : before_file,
+            removal == USER_REMOVES_FILE ? AUTHOR_NO_ROLLBACK : AUTHOR_ROLLBACK);
     assert_value(mount, "/d/f", NULL);
     return file;
 }
@@ -99,6 +101,12 @@ static void a_file_in_place_of_the_folder_is_not_used(void **state)
     assert_close_keeps_conflict(mount, &file);
 }
 
+static void a_users_message_makes_no_rollback(void **state)
+{
+    struct sim_file file = rewrite_during_rollback(*state, USER_REMOVES_FILE);
+    assert_close_keeps_conflict(*state, &file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -106,6 +114,7 @@ int main(void)
         WITH_HISTORY(a_new_folder_of_another_owner_is_not_used),
         WITH_HISTORY(the_same_folder_is_used_after_a_chown),
         WITH_HISTORY(a_file_in_place_of_the_folder_is_not_used),
+        WITH_HISTORY(a_users_message_makes_no_rollback),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
