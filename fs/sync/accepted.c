@@ -49,7 +49,8 @@ enum err_code accepted_open(struct accepted *self, const char *folder, struct er
     self->fallback = (kv_rev)cursor_le64(&record);
     self->oldest_stored = (kv_rev)cursor_le64(&record);
     self->is_withheld = cursor_le64(&record) != 0;
-    /* Up to 2.0 the record ends here, and each scrub has followed all erasures before it. */
+    /* A record written by release 2.0 or earlier ends here. In those releases, a scrub deals with
+     * all erasures before it, so the revision of the last scrub serves instead. */
     self->erasure = record.rest.size ? (kv_rev)cursor_le64(&record) : self->oldest_stored;
     return ERR_OK;
 }
@@ -140,8 +141,9 @@ void accepted_propose(struct accepted *self, const struct accepted_tree *tree)
     assign(self, TREE_CANDIDATE, tree);
 }
 
-/* Gives the installed tree its later roles, before another one replaces it. If the mirror has a new
- * fallback, a trial has just begun, so the installed tree is the confirmed one. */
+/* Called before another tree replaces the installed one, which becomes the previous tree, and
+ * perhaps also the applied or the confirmed tree. If the mirror has a new fallback, a trial has
+ * just begun, so the outgoing tree has the confirmed files. */
 static void retire_installed(struct accepted *self, const struct tree_installation *how)
 {
     const struct accepted_tree *installed = &self->trees[TREE_INSTALLED];

@@ -21,7 +21,8 @@ void content_batch_add_hole(struct content_batch *batch, uint64_t size);
 /* Adds a file with the rest of its content. The size and digest of entry are ignored. */
 void content_batch_add_file(struct content_batch *batch, const struct file_entry *entry,
                             struct bytes rest);
-/* Drops everything. If it is not empty afterwards, storing it removes an incomplete object. */
+/* Drops all items. If a part of a file has been stored already, the batch gets one item instead,
+ * with which the next content_batch_store removes the incomplete object. */
 void content_batch_abandon(struct content_batch *batch);
 
 bool content_batch_is_empty(const struct content_batch *batch);

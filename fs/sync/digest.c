@@ -5,7 +5,7 @@
 
 #include "proto/base/check.h"
 
-/* Looking it up costs more than hashing a small file. */
+/* Fetched only once, because looking the algorithm up costs more than hashing a small file. */
 static EVP_MD *algorithm;
 
 static void fetch_algorithm(void)

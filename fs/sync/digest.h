@@ -13,7 +13,7 @@ struct file_digest {
 struct file_digest file_digest_of(struct bytes content);
 bool file_digest_equal(const struct file_digest *left, const struct file_digest *right);
 
-/* Computes a digest in pieces. The end releases it. */
+/* Computes a digest in pieces. file_hasher_end releases the hasher. */
 struct file_hasher {
     struct evp_md_ctx_st *context;
     uint64_t size; /* so far */

@@ -3,9 +3,10 @@
  * the number of a version, which must change whenever the content may have.
  *
  * Invariants
- *   - Only a hash of each fact is stored. So a file that is lost, torn or out of date has fewer
- *     facts, but no wrong one, and is never flushed.
- *   - Facts end with the boot, because a power loss can change a content without its times.
+ *   - Only a hash of each fact is stored. So a cache file that is lost, torn or out of date yields
+ *     fewer facts, but no wrong fact. The file therefore needs no flush.
+ *   - Facts are valid only until the next boot, because a power loss can change the content of a
+ *     file without changing its times.
  *
  * NULL is a cache that remembers nothing. Errors only lose facts. One thread at a time; the
  * functions that access the file block.
@@ -32,10 +33,11 @@ void digest_cache_free(struct digest_cache *self);
 
 bool digest_cache_has(struct digest_cache *self, struct digest_fact fact);
 void digest_cache_add(struct digest_cache *self, struct digest_fact fact);
-/* Writes the added facts. It may drop those that were neither found nor added. Call it once. */
+/* Writes the added facts to the file. It may drop the stored facts that this run has neither looked
+ * up nor added. Call it once. */
 void digest_cache_save(struct digest_cache *self);
-/* Forgets all facts, and removes the file in folder also if self is NULL. For a scrub: a hash would
- * confirm the guess of a secret. IO. */
+/* Forgets all facts, and removes the cache file in folder, even if self is NULL. A scrub needs
+ * this, because a stored hash could confirm a guess of an erased secret. Errors: IO. */
 enum err_code digest_cache_erase(struct digest_cache *self, const char *folder,
                                  struct err *err) MUST_USE;
 

@@ -11,8 +11,8 @@
  *
  * Invariants
  *   - A chain waits for one thing at a time, which engine.awaited names.
- *   - Each chain ends in engine_end_task, unless the engine is closed first. It does so after an
- *     error too, with task.code and task.result set.
+ *   - Each chain ends in engine_end_task, unless the engine is closed first. A chain that fails
+ *     ends there too, with task.code and task.result set.
  *   - While a step runs, the worker owns engine.disk and engine.job.
  *
  * Loop thread only.
@@ -44,11 +44,12 @@ struct engine {
     struct engine_state state;
     struct err problem;
     uint64_t followed_count; /* the change_count at the last FOLLOWING */
-    bool is_current;         /* those files are installed */
+    bool is_current;         /* the files of followed_count are installed */
     bool wants_refresh;
     int64_t inspect_ms, collect_ms, scrub_ms; /* when each is due */
-    int64_t pause_ms;                         /* before the next problem is repeated */
-    /* After a start, making a tree waits until then for the source, which may have newer files. */
+    int64_t pause_ms;                         /* before a failed task is next repeated */
+    /* After a start, no tree is made for shown before this time, unless the source answers earlier.
+     * The source may have newer files (E7). */
     int64_t patience_ms; /* 0: that wait has ended */
     bool is_postponed;   /* the last FOLLOWING has ended early, to wait for the source */
     bool is_leaving;
@@ -56,7 +57,7 @@ struct engine {
     struct {
         kv_rev fallback;        /* of the durable files of shown; 0: they are not on trial */
         kv_rev overflowed;      /* as in engine_state */
-        kv_rev return_revision; /* these two are those of disk.accepted, after the last step */
+        kv_rev return_revision; /* this field and the next: from disk.accepted, after each step */
         bool is_withheld;
         bool was_withholding; /* the last FOLLOWING has chosen the confirmed tree */
         bool has_returned;    /* the last installation was of the confirmed tree */
@@ -65,7 +66,7 @@ struct engine {
     struct {
         enum task kind;
         struct engine_position position;
-        bool is_repeat; /* so its commands are not logged */
+        bool is_repeat; /* it repeats an earlier task, so its commands are not logged */
         /* is_test: it checks the installed files again, and stores no tree. inspects: it looks for
          * local edits. refreshes: it renders and checks the installed source again. */
         bool is_test, inspects, refreshes;
@@ -121,7 +122,8 @@ void engine_unref(void *context);
 bool engine_is_review_due(const struct engine *engine);
 /* Returns true if the directory must have the confirmed tree instead of the files of shown. */
 bool engine_must_withhold(const struct engine *engine);
-/* Has unconfirmed files withheld, if there is a confirmed tree to return to. */
+/* Notes that a disk is full. Unconfirmed files are then withheld, if there is a confirmed tree to
+ * return to. */
 void engine_note_full_disk(struct engine *engine);
 /* Returns true if disk space may still be reserved for a return, although no trial runs. */
 bool engine_has_obsolete_reserve(const struct engine *engine);

@@ -13,7 +13,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
-#define PAUSE_MIN_MS 1000 /* before a problem is repeated; it doubles */
+#define PAUSE_MIN_MS 1000 /* before a failed task is repeated; doubles with each failure */
 #define PAUSE_MAX_MS 30000
 #define COLLECT_DELAY_MS 10000
 #define NEVER INT64_MAX
@@ -95,7 +95,8 @@ static void end_judging(struct engine *engine)
         describe_failure(engine, &why);
         say(engine, LOG_LEVEL_WARNING, why.text);
     }
-    if (engine->patience_ms && !engine->task.code) /* for the gate to pass the state on */
+    /* At a start, wait longer, so that the gate has time to pass the accepted state on to shown. */
+    if (engine->patience_ms && !engine->task.code)
         engine->patience_ms = now_ms(engine) + ENGINE_PATIENCE_MS;
     engine->options.decided(engine->options.context, &engine->task.result);
 }
@@ -122,7 +123,8 @@ static void update_warnings(struct engine *engine)
     buf_release(&unreadable);
 }
 
-/* Any task may find an edit, and one whose repair has failed matters most. */
+/* Updates the warning "edited". This follows every task, even a failed one: any task may find a
+ * local edit, and the warning matters most if the repair has failed. */
 static void update_edited(struct engine *engine)
 {
     struct engine_disk *disk = &engine->disk;
@@ -277,7 +279,8 @@ static void begin_tidying(struct engine *engine, engine_step *step)
     engine_start_step(engine, step, engine_end_task);
 }
 
-/* The last export of received may be of a rejected state. */
+/* Drops the exporter of received first. Its last export may be of a rejected state, whose objects
+ * the scrub would otherwise keep. */
 static void begin_scrub(struct engine *engine)
 {
     export_free(engine->disk.exporters[SIDE_RECEIVED]);
@@ -290,7 +293,7 @@ static void on_timer(uv_timer_t *timer)
     wake(timer->data);
 }
 
-/* The installed files were on trial, and are to be withheld or replaced. */
+/* Returns true if the installed files were on trial, and now have to be withheld or replaced. */
 static bool is_return_due(const struct engine *engine)
 {
     return engine->trial.return_revision && has_goal_changed(engine) &&
@@ -302,7 +305,9 @@ bool engine_is_review_due(const struct engine *engine)
     return engine->state.files.awaits_review && !hook_has_run_pending(engine->reload.hook);
 }
 
-/* It does not wait for --on-change, because a host whose hook is broken must still delete files. */
+/* Returns true if installer_confirm is due. The confirmation does not wait for --on-change to
+ * succeed: until then, an adopted file stays when it is deleted in the cluster (install_loans.h),
+ * and a host whose hook is broken must still delete such files. */
 static bool is_confirmation_due(const struct engine *engine)
 {
     const struct engine_input *input = &engine->input;
@@ -321,8 +326,8 @@ static void begin_due_task(struct engine *engine)
     bool may_follow = input->has_copy && (is_durable || engine_must_withhold(engine));
     int64_t repeat_ms = engine->is_postponed ? engine->patience_ms : engine->inspect_ms;
     int64_t follow_ms = !may_follow ? NEVER : has_goal_changed(engine) ? now : repeat_ms;
-    /* The cluster has scrubbed data that the engine may still have, and the mirrors have erased
-     * it. */
+    /* The engine may still have data that the cluster has scrubbed. It scrubs its own copies once
+     * the mirrors have erased theirs. */
     bool needs_scrub =
         (engine->state.oldest_stored < input->scrubbed || engine->state.erasure < input->erasure) &&
         input->scrubbed <= input->oldest_stored;
@@ -434,7 +439,8 @@ struct hook *engine_hook(struct engine *engine)
     return engine->reload.hook;
 }
 
-/* A review cannot end the warning of an edit, so that one delays no report. */
+/* Returns true if a review might end one of the warnings; the host's report then waits for the
+ * review. No review ends the warning "edited", so this kind delays no report. */
 static bool depend_on_review(const struct host_warnings *warnings)
 {
     struct cursor list = cursor_of(host_warnings_bytes(warnings));

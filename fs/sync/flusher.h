@@ -1,5 +1,6 @@
-/* Makes many files durable with few flushes. The first ones are flushed one by one, because syncfs
- * also waits for the writes of other programs. Functions return 0 or an errno. */
+/* Makes many files durable with few flushes. The first FLUSHER_SINGLES_MAX files are flushed one by
+ * one, and the rest with syncfs. A few files are not worth a syncfs, which also waits for the
+ * writes of other programs. Functions return 0 or an errno. */
 #ifndef FS_SYNC_FLUSHER_H
 #define FS_SYNC_FLUSHER_H
 
@@ -13,7 +14,7 @@
 /* Zero it first. */
 struct flusher {
     unsigned count;
-    bool has_filesystem; /* that is still to be flushed: */
+    bool has_filesystem; /* a syncfs is due for the filesystem of fd and device */
     int fd;
     dev_t device;
 };

@@ -13,14 +13,15 @@
 
 struct folder_watch;
 
-/* Returns the number of entries that leaves most of the user's watches to other programs. */
+/* Returns how many entries a watched folder may have. The limit leaves most of the user's inotify
+ * watches to other programs. */
 size_t folder_watch_count_max(void);
 
 /* Borrows folder, and watches it without its entries. */
 struct folder_watch *folder_watch_new(const char *folder);
 void folder_watch_free(struct folder_watch *self);
 
-/* Watches the inode that is now at path, below the folder, until that is deleted. */
+/* Watches the inode that is now at path, below the folder, until the inode is deleted. */
 void folder_watch_add(struct folder_watch *self, const char *path);
 /* Discards the events since the last call. Returns true if something may have been modified, or
  * covered by a mount. */

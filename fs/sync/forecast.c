@@ -6,10 +6,11 @@
 #include "fs/sync/install_plan.h"
 #include "proto/base/file_io.h"
 
-/* Follows one side through the ordered paths of a plan. */
+/* Tracks whether a path is private on one side, the host or the cluster, while the paths of a plan
+ * are visited in order. */
 struct privacy {
     bool is_top_private;
-    const char *private_path; /* the outermost one at or above the last path, or NULL */
+    const char *private_path; /* the outermost private path at or above the last path, or NULL */
 };
 
 /* Returns true if path, or a folder above it, is private. */

@@ -1,8 +1,8 @@
 /* Describes what an installation would do at each path, for "sync --dry-run".
  *
  * It passes on the content of a file only if all users may read it, both before and after the
- * change. On the host, the directory and the folders in it count for that, and in the cluster the
- * prefix and the folders in it.
+ * change. The folders above the file must admit all users too: on the host up to the directory, and
+ * in the cluster up to the prefix.
  *
  * Blocking; the installer's thread.
  */
@@ -24,7 +24,7 @@ struct forecast_change {
     const char *refusal; /* if set, the other fields are zero */
     struct forecast_side before, after;
     bool has_same_content; /* and the same kind; the contents are then left empty */
-    const char *hidden;    /* why they are left empty although they differ, or NULL */
+    const char *hidden;    /* why differing contents are left empty, or NULL */
 };
 
 struct forecast_visitor {

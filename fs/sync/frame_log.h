@@ -18,20 +18,23 @@
 struct frame_log {
     const char *folder, *name; /* borrowed; the folder exists */
     uint8_t format;            /* of new payloads, from 1; visit must accept lower ones too */
-    uint8_t optional_format;   /* a higher one, or 0. Once a frame has it, format has it too */
-    uint64_t size;             /* of the intact frames; 0: the next write must replace the file */
-    uint64_t first_size;       /* of the first frame */
-    bool has_torn_tail;        /* bytes may follow size; the next append cuts them off */
+    /* A higher format that can be read too, or 0. Reading a frame in this format raises format to
+     * it. */
+    uint8_t optional_format;
+    uint64_t size;       /* of the intact frames; 0: the next write must replace the file */
+    uint64_t first_size; /* of the first frame */
+    bool has_torn_tail;  /* bytes may follow size; the next append cuts them off */
 };
 
-/* Takes one payload, which lives until it returns. Returns false if that is malformed. */
+/* Receives one payload, which is valid only during the call. Returns false if the payload is
+ * malformed. */
 typedef bool frame_log_visit(void *context, struct bytes payload);
 
 /* Visits the frames in order, and makes them durable; an absent file has none. OUTDATED: the format
  * is newer. CORRUPT: the frames before the damage were visited, and the file may be replaced. */
 enum err_code frame_log_read(struct frame_log *log, frame_log_visit *visit, void *context,
                              struct err *err) MUST_USE;
-/* The same for the content of a file. Pure. */
+/* Like frame_log_read, for a file whose content is in memory. Pure. */
 enum err_code frame_log_decode(struct frame_log *log, struct bytes file, frame_log_visit *visit,
                                void *context, struct err *err) MUST_USE;
 

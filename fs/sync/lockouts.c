@@ -12,13 +12,16 @@
 #define READ_AND_EXECUTE 0555 /* writing does not count, because edits are replaced anyway */
 
 struct relation {
-    struct file_owner owner; /* the rest is what its group is to its user */
+    struct file_owner owner; /* the other fields relate owner.gid to the user owner.uid */
     bool is_member;
-    bool is_own; /* it is root's, or has the name of the user; without names, its number */
+    /* The group is root's, or is the user's personal group: it has the user's name, or, if the
+     * names are unknown, the user's number. */
+    bool is_own;
 };
 
-/* A lookup may run a program or ask a server, so known keeps the relations of one examination. The
- * primary group says nothing about is_own: "useradd -g www-data" makes it that of a service. */
+/* A lookup may run a program or ask a server, so known caches the results during one examination.
+ * is_own does not depend on the user's primary group, because "useradd -g www-data" makes the group
+ * of a service the primary one. */
 static struct relation find_relation(struct buf *known, struct file_owner owner)
 {
     const struct relation *all = (const void *)known->data;
@@ -35,8 +38,10 @@ static struct relation find_relation(struct buf *known, struct file_owner owner)
     return found;
 }
 
-/* An ID of 0 is root's, or not named. With owner=root:app, the service's user is thus unknown, and
- * may be anybody whom the folder admits. So is a user whom an ACL admits. */
+/* Returns true if the service of a rule may be able to enter folder. In owner, an ID of 0 means
+ * root, or that the rule names no such ID. So with owner=root:app, the user of the service is
+ * unknown, and may be anybody whom the folder admits. Likewise, an ACL whose mask allows entering
+ * is assumed to admit the service. */
 static bool can_enter(const struct file_words *owner, const char *folder, const struct stat *about,
                       struct buf *known)
 {
@@ -89,8 +94,12 @@ static bool get_status(const struct installer *installer, const char *path, stru
     return exists;
 }
 
-/* The service is a further group that the rule names, or else the file's owner, or else the group
- * of root's file. With none of these, it may be anybody. */
+/* Returns true if the service needs one of bits, which the file lacks. Who the service is has to be
+ * guessed:
+ *   - If root owns the file, the service is the file's group, or anybody if that is root's group
+ *     too. The owner's bits count as well.
+ *   - Otherwise the service is the owner. The bits of the group count too if the rule names a group
+ *     other than the owner's own (relation.is_own). */
 static bool matters_to_service(unsigned bits, const struct file_entry *entry,
                                struct file_owner owner, struct buf *known)
 {
@@ -100,7 +109,9 @@ static bool matters_to_service(unsigned bits, const struct file_entry *entry,
            (bits & S_IRWXG && entry->words.gid && !find_relation(known, owner).is_own);
 }
 
-/* Also adds entry to opened. A limited or opened mode is read again: --on-change may change it. */
+/* Also appends the path of entry to opened if a rule has opened the file to its owner's own group.
+ * A mode that was limited or opened is read from the disk again, because --on-change may have
+ * changed it. */
 static char *explain_mode(const struct installer *installer, const struct file_entry *entry,
                           const struct install_plan *plan, struct buf *known, struct buf *opened)
 {
@@ -130,7 +141,8 @@ static char *explain_mode(const struct installer *installer, const struct file_e
     return NULL;
 }
 
-/* A folder that the host has given another mode or owner is as it should be. */
+/* Warns only while the folder has mode 700 and belongs to this user. If the host has given it
+ * another mode or owner, that is taken as intended. */
 static char *explain_umask(const struct installer *installer, const struct file_set *files,
                            size_t index)
 {

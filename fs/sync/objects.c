@@ -1,5 +1,6 @@
 /* An object gets its name before it is durable, so a crash can leave a damaged one. Therefore every
- * read verifies the digest. An intact object is never written again, because it may be durable. */
+ * read verifies the digest. An intact object is never written again: it may be durable already, and
+ * a crash during the new write could damage it. */
 #include "fs/sync/objects.h"
 
 #include <errno.h>
@@ -31,7 +32,7 @@ struct objects {
     int folder; /* -1 until it is opened. Following path costs as much as reading a small object */
     struct buf unflushed; /* of struct file_digest */
     bool is_folder_durable;
-    uint64_t writers; /* that have begun */
+    uint64_t writers; /* counts the writers, for their temporary names */
 };
 
 struct object_writer {
@@ -241,7 +242,8 @@ struct object_writer *object_writer_begin(struct objects *objects)
     *writer = (struct object_writer){.objects = objects, .hasher = file_hasher_begin()};
     snprintf(writer->temporary.text, sizeof writer->temporary.text, "new.%" PRIu64,
              objects->writers++);
-    /* After a power loss, a leftover may be a second name of an object. */
+    /* After a power loss, a leftover temporary file may be a second name of an object. Truncating
+     * it would damage that object, so it is removed first. */
     remove_file(objects, writer->temporary.text);
     writer->fd = create_file(objects, writer->temporary.text);
     writer->error = writer->fd < 0 ? errno : 0;

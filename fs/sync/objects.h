@@ -1,7 +1,7 @@
 /* The contents of file sets: private files in the data folder, named by their digests.
  *
- * An object is durable after objects_flush. One that a crash or the disk has damaged is never
- * passed on as whole, and adding its content again replaces it.
+ * An object is durable after objects_flush. If a crash or the disk has damaged an object, reading
+ * it fails, and adding its content again replaces it.
  *
  * Errors: IO, NO_SPACE. Blocking; one thread at a time.
  */
@@ -22,7 +22,8 @@ enum err_code objects_add(struct objects *objects, struct bytes content, struct 
                           struct err *err) MUST_USE;
 enum err_code objects_add_file(struct objects *objects, int fd, struct file_entry *entry,
                                struct err *err) MUST_USE;
-/* The same in pieces. The end reports any error, and frees the writer; a NULL entry discards it. */
+/* These store a content in pieces. object_writer_end reports any error, and frees the writer. With
+ * a NULL entry, it discards the content. */
 struct object_writer *object_writer_begin(struct objects *objects);
 void object_writer_append(struct object_writer *writer, struct bytes piece);
 enum err_code object_writer_end(struct object_writer *writer, struct file_entry *entry,

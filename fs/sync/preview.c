@@ -8,7 +8,8 @@
  * The layer is a tmpfs, since the data folder's filesystem may not hold overlayfs's whiteouts. A
  * merged folder shows the attributes of its top layer, so each parent gets those of the real one.
  *
- * A dry run does not create a missing directory. The layer then covers its parent, and has it.
+ * A dry run does not create a missing directory. The layer then covers the parent of the directory,
+ * and contains the directory as a new folder.
  */
 #include "fs/sync/install_target.h"
 #include "fs/sync/preview.h"
@@ -32,7 +33,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 
-#define ANY_FOLDER "/proc" /* where the tmpfs is until it is detached */
+#define ANY_FOLDER "/proc" /* the temporary mount point of the tmpfs, until it is detached */
 #define ACL_SIZE_MAX (64 * KIB)
 #define WRITTEN_SIZE_MAX ((uint64_t)256 * MIB) /* of the memory that a check's writes may use */
 #define EXEMPT_COUNT_MAX 4096                  /* each is a mount */
@@ -86,8 +87,8 @@ static bool set_attributes(const struct layer *layer, const struct installer_cha
     if (kind == FILE_LINK)
         return true;
     copy_acls(layer, change->path);
-    /* A new folder keeps an inherited setgid bit, as in the installation (attributes_set). A copy
-     * of real attributes has no entry, and gets exactly their mode. */
+    /* A new folder keeps an inherited setgid bit, as in the installation (attributes_set). A change
+     * without an entry comes from copy_attributes, and gets exactly the mode of the real file. */
     mode_t inherited = change->entry ? created.st_mode & S_ISGID : 0;
     return fchmodat(layer->root, change->path, (change->mode & ~(mode_t)S_IFMT) | inherited, 0) ==
            0;
@@ -198,7 +199,8 @@ static mode_t type_in_layer(const struct layer *layer, const char *path)
                                                                          : 0;
 }
 
-/* A mount that the layer lacks is not covered, so the check could write to its managed files. */
+/* Adds a managed file or folder that is a mount point to the layer. A mount point that the layer
+ * lacks is not covered by the overlay, so the check could write to the real managed files there. */
 static enum err_code add_if_managed(const struct layer *layer, const struct mount_entry *mount,
                                     struct err *err)
 {
@@ -233,7 +235,7 @@ struct covered_folder {
 };
 
 /* Visits one entry of the real directory. It descends into a folder that is managed or in the
- * layer, and lists a local entry if that needs an exemption. What cannot be listed stays covered.
+ * layer, and lists each local entry that needs an exemption. What cannot be listed stays covered.
  * Local mounts are not accessed, since they may hang. */
 static int list_exempt(void *context, int parent, const char *name)
 {

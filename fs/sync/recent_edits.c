@@ -90,7 +90,8 @@ enum err_code recent_edits_add(struct recent_edits *self, const struct buf *path
         if (!bsearch((const void *)&old.path, (void *)added, count, sizeof *added, compare_paths))
             append_entry(&entries, old);
     buf_release(&sorted);
-    /* An edit is found twice in a row: when its repair is vetted, and when that is installed. */
+    /* An edit is found twice in a row: when its repair is vetted, and when the repair is installed.
+     * If that leaves the entries the same, the file is not written again. */
     bool is_stored = bytes_equal(buf_bytes(&entries), buf_bytes(&self->entries));
     replace_entries(self, &entries);
     return is_stored ? ERR_OK : frame_log_replace(&self->log, buf_bytes(&self->entries), err);

@@ -34,7 +34,8 @@ bool recent_edits_decode(struct recent_edits *self, struct bytes payload) MUST_U
  * NO_SPACE, they are only in memory. */
 enum err_code recent_edits_add(struct recent_edits *self, const struct buf *paths, int64_t now_s,
                                struct err *err) MUST_USE;
-/* Forgets old paths, and those that a wrong clock has dated as far into the future. Pure. */
+/* Forgets the paths that are older than the lifetime, and those that a wrong clock has dated more
+ * than the lifetime ahead. Pure. */
 void recent_edits_expire(struct recent_edits *self, int64_t now_s);
 /* Appends the paths, each with a NUL. */
 void recent_edits_list(const struct recent_edits *self, struct buf *ret);

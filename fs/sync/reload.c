@@ -2,8 +2,9 @@
 
 #include "fs/hook/ledger.h"
 
-/* The fingerprint of every file in the ledger. Only the installer knows whether a file has changed,
- * so record forces those paths to be pending. */
+/* All files have this same fingerprint in the ledger, which therefore notices only additions and
+ * removals. The installer knows which files have changed, and the function record forces their
+ * paths to be pending. */
 #define EXISTS 1
 
 static void enter_files(struct reload *self, struct ledger *ledger)
@@ -22,7 +23,8 @@ static void enter_files(struct reload *self, struct ledger *ledger)
     self->entered = file_set_ref(self->files);
 }
 
-/* A seed that enters or leaves the set is no change of its file. */
+/* A seed can enter or leave the set while its file stays as it is. The ledger learns of this in a
+ * way that causes no reload. */
 static void enter_kept_seeds(struct reload *self, struct ledger *ledger)
 {
     for (size_t offset = 0; offset < self->kept_seeds.size;) {
@@ -105,7 +107,7 @@ void reload_pause(struct reload *self)
 {
     CHECK(!hook_needs_standstill(self->hook));
     hook_set_files(self->hook, 0, HOOK_FILES_SAME);
-    if (self->stage == PENDING_ENTERED) /* the installer is about to add others */
+    if (self->stage == PENDING_ENTERED) /* the installer is about to add pending paths */
         self->stage = PENDING_NEW;
 }
 

@@ -1,5 +1,5 @@
-/* Names the files that an installation removes. That is a warning if the cause is on this host,
- * such as another renderer on the same data folder. Blocking. */
+/* Logs the names of the files that an installation has removed. The lines are warnings if the cause
+ * is on this host, such as another renderer on the same data folder. Blocking. */
 #ifndef FS_SYNC_REMOVALS_H
 #define FS_SYNC_REMOVALS_H
 
@@ -7,8 +7,8 @@
 #include "fs/sync/scope.h"
 #include "proto/base/log.h"
 
-/* Logs the files within scope that before has, and that after and directory lack. Beyond a limit,
- * it counts them. */
+/* Logs each file within scope that is in the tree before, but neither in the tree after nor in
+ * directory. Beyond a limit, only the number of further files is logged. */
 void removals_log(const struct accepted_tree *before, const struct accepted_tree *after,
                   const char *directory, const struct scope *scope,
                   void (*say)(void *context, enum log_level level, const char *line),

@@ -1,8 +1,9 @@
-/* Disk space for the return to the confirmed files. It is held while the directory has unconfirmed
- * ones, which may make their service fill the disk.
+/* Disk space for the return to the confirmed files. The space is held while the directory has
+ * unconfirmed files, because a bad change may make the service fill the disk.
  *
  * The space is in the file "reserve" of a private folder. If the directory is on another
- * filesystem, its share is in a file without a name, which ends with the process.
+ * filesystem, the space needed there is in a file without a name, which vanishes when the process
+ * ends.
  *
  * Blocking; one thread at a time.
  */

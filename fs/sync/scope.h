@@ -18,7 +18,8 @@ enum err_code scope_add(struct scope *scope, const char *directory, const char *
                         struct err *err) MUST_USE;
 void scope_release(struct scope *scope);
 
-/* Returns true if path is a given one, or below one. */
+/* Returns true if path is one of the operands, or lies below one. An empty scope contains every
+ * path. */
 bool scope_contains(const struct scope *scope, const char *path);
 /* Returns true if the scope contains path, or something below it. */
 bool scope_overlaps(const struct scope *scope, const char *path);

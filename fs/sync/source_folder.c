@@ -1,9 +1,10 @@
-/* Each entry has a stamp of its inode. A sweep removes the entries that differ from their stamps,
- * and those that have none. An update then writes what is missing or has changed.
+/* For each entry, a *stamp* records the state of its inode after it was written. A *sweep* removes
+ * the entries that differ from their stamps, and the entries without a stamp. An update then writes
+ * what is missing or has changed.
  *
- * No program can set a ctime, but two kinds of modification leave it as it is: those in the same
- * tick of the filesystem's clock, and on a tmpfs those through a mapping. Where one of them is
- * possible, the sweep also compares the content. So no result depends on the clock.
+ * No program can set a ctime, but two kinds of modification leave the ctime as it is: a write in
+ * the same tick of the filesystem's clock, and on a tmpfs a write through a mapping. Where either
+ * is possible, the sweep also compares the content. So no result depends on the clock.
  *
  * A large folder is also watched, which saves the sweep before a run if nothing has modified it.
  */
@@ -247,8 +248,8 @@ static enum err_code fail_to_update(const char *path, struct err *err)
     return err_set_errno(err, errno, "cannot make a temporary copy of \"%s\"", path);
 }
 
-/* A file that is overwritten keeps its place in listings, and so in the output of many renderers.
- */
+/* Overwriting is preferred to replacing, because the file keeps its place in directory listings.
+ * The output of many renderers follows that order. */
 static bool can_overwrite(const struct file_entry *before, const struct file_entry *after)
 {
     return after && before->kind == FILE_REGULAR && after->kind == FILE_REGULAR &&
@@ -260,7 +261,7 @@ static enum err_code overwrite(int root, const struct file_entry *entry, struct 
                                struct err *err)
 {
     int fd = openat(root, entry->path, O_WRONLY | OPEN_FLAGS);
-    if (fd < 0) /* as if an earlier run has left this program running */
+    if (fd < 0) /* for example ETXTBSY: an earlier run has left this program running */
         return unlinkat(root, entry->path, 0) == 0
                    ? work_folder_add_with_mode(root, entry, objects, err)
                    : fail_to_update(entry->path, err);
@@ -283,7 +284,8 @@ static enum err_code remove_outdated(struct source_folder *self, int root,
     return ERR_OK;
 }
 
-/* After remove_outdated, source has the path of each entry that is not missing. */
+/* Requires remove_outdated first, so that each entry that is still in the folder has a path of
+ * source. */
 static enum err_code write_changed(struct source_folder *self, int root, struct file_set *source,
                                    struct err *err)
 {
@@ -317,7 +319,7 @@ static void start_watching(struct source_folder *self)
         folder_watch_add(self->watch, file_set_at(self->files, i)->path);
 }
 
-/* Touching the root reads the filesystem's clock. */
+/* Touches the root, because its new ctime is the present time of the filesystem's clock. */
 static enum err_code finish_update(struct source_folder *self, int root, struct err *err)
 {
     struct stat status;
@@ -348,7 +350,7 @@ static enum err_code update(struct source_folder *self, struct file_set *source,
         code = finish_update(self, root, err);
     if (!code && is_watched && !self->watch)
         start_watching(self);
-    (void)folder_watch_take_events(self->watch); /* those of this update */
+    (void)folder_watch_take_events(self->watch); /* discards the events of this update */
     close(root);
     return code;
 }

@@ -7,8 +7,9 @@
  *   - What a run has written there, such as a decrypted file, stays only until the next call.
  *   - Nothing is flushed, so the folder of an earlier process is never used.
  *
- * An unchanged file costs a stat, and on a tmpfs a read, in each cleaning. It costs the same in a
- * preparation, unless the folder is watched (folder_watch.h) and nothing has modified it.
+ * source_folder_clean needs a stat for each unchanged file, and on a tmpfs also a read.
+ * source_folder_prepare has the same cost, unless the folder is watched (folder_watch.h) and
+ * nothing has modified it.
  *
  * Errors: IO, NO_SPACE. Blocking; one thread at a time.
  */

@@ -5,8 +5,8 @@
  * base is the set that the edits apply to, as an index into the empty set, the slots of the
  * previous frame, and the earlier slots of this one.
  *
- * Format 2 has added the words of entries, and the file of the rules. It is written only from the
- * first such entry on, so that a release without rules reads the file until then.
+ * Format 2 adds the words of entries, and the file of the rules. It is written only once such an
+ * entry is stored, so that a release without rules can read the file until then.
  */
 #include "fs/sync/stored_sets.h"
 

@@ -1,7 +1,7 @@
 /* A few file sets that survive a restart, each with a small record of the caller's.
  *
- * A save is atomic over all slots. It appends how each set differs from the most similar one that
- * is stored, and flushes once. Flush the objects of the sets first.
+ * A save is atomic over all slots. It appends the differences of each set from the most similar
+ * stored set, and then flushes once. Flush the objects of the sets first.
  *
  * Errors: IO, NO_SPACE. Blocking; one thread at a time.
  */
@@ -35,7 +35,8 @@ void stored_sets_release(struct stored_sets *sets);
  * nothing if they are as before. After an error, sets is unchanged. */
 enum err_code stored_sets_save(struct stored_sets *sets, const struct stored_set *slots,
                                size_t count, struct err *err) MUST_USE;
-/* Replaces the file by one without the names and digests of earlier sets, for a scrub. */
+/* Rewrites the file with only the present slots, so that the names and digests of earlier sets are
+ * gone. For a scrub. */
 enum err_code stored_sets_compact(struct stored_sets *sets, struct err *err) MUST_USE;
 
 /* Applies the payload of one frame. Returns false if it is malformed. Pure. */

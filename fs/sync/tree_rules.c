@@ -53,7 +53,8 @@ enum err_code tree_rules_load(struct tree_rules *self, const struct file_set *so
 
 /* ---- users and groups ---- */
 
-/* A static build finds those of LDAP only through these two functions (static_link.c). */
+/* A static build finds the users and groups of LDAP only through getpwnam and getgrnam
+ * (static_link.c). */
 static uint32_t look_up(const char *name, bool is_group)
 {
     const struct group *group = is_group ? getgrnam(name) : NULL;
@@ -126,7 +127,9 @@ struct file_set *tree_rules_strip(struct file_set *files)
     return stripped;
 }
 
-/* A first result is derived from input, so that they share the entries without words. */
+/* Makes the result from the last output, by matching only the entries that have changed. Without a
+ * last output, the result is derived from input, so that the two sets share the entries without
+ * words. */
 static enum err_code derive(struct tree_rules *self, struct file_set *input, struct file_set **ret,
                             struct err *err)
 {

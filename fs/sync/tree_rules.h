@@ -1,8 +1,8 @@
 /* Writes the words of the published rules (proto/sync_rules.h) into the entries of a tree, with
- * this host's numbers for users and groups. So whatever stores, compares or returns to a tree does
- * the same with its rules, and a return needs no name service.
+ * this host's numbers for users and groups. So the rules are stored, compared and brought back
+ * together with their tree, and a return to an earlier tree needs no name service.
  *
- * It keeps its last result. While the rules and those numbers stay the same, only the entries that
+ * The last result is kept. While the rules and those numbers stay the same, only the entries that
  * have changed are matched.
  *
  * Blocking; one thread at a time.
@@ -19,9 +19,9 @@ struct tree_rules {
 
     /* private */
     bool ignores_owners;
-    struct file_digest digest;       /* of their file */
+    struct file_digest digest;       /* of the file of the rules */
     struct file_set *input, *output; /* of the last tree_rules_apply */
-    struct buf accounts;             /* the names that output needs */
+    struct buf accounts;             /* the user and group names in output, with their numbers */
 };
 
 /* Replaces the rules by those of source, which may have none. INVALID: they have a mistake. Other
@@ -34,7 +34,8 @@ void tree_rules_release(struct tree_rules *self);
  * host lacks a user or group that an entry needs. */
 enum err_code tree_rules_apply(struct tree_rules *self, struct file_set *files, bool ignores_owners,
                                struct file_set **ret, struct err *err) MUST_USE;
-/* Fails for an entry of that result as tree_rules_apply would have without defers_unknown. */
+/* With defers_unknown, call it for the entries that tree_rules_apply has returned. INVALID: this
+ * host lacks a user or group that entry needs. */
 enum err_code tree_rules_vet(struct tree_rules *self, const struct file_entry *entry,
                              struct err *err) MUST_USE;
 /* Returns a reference to files without the rules' own file. */

@@ -11,7 +11,8 @@
 #define LINKS_FOLLOWED_MAX 40 /* as in the kernel */
 #define PATH_FLAGS (O_PATH | O_NOFOLLOW | O_CLOEXEC)
 
-/* In a user namespace, the host's root may have another number. */
+/* The owner of "/" is no stranger either: in a user namespace, the host's root may have another
+ * number than 0. */
 bool user_is_stranger(uid_t uid)
 {
     struct stat root;
@@ -61,7 +62,8 @@ static int follow(struct walk *walk, int link)
 }
 
 /* Returns true if a stranger could put something else at a name in folder. In a sticky folder such
- * as /tmp, only its owner and that of the entry can. entry is NULL if the name is free. */
+ * as /tmp, only the owners of the folder and of the entry can. entry is NULL if the name is
+ * free. */
 static bool is_replaceable(const struct stat *folder, const struct stat *entry)
 {
     bool is_protected = folder->st_mode & S_ISVTX && entry && !user_is_stranger(entry->st_uid);

@@ -16,8 +16,8 @@
 
 bool user_is_stranger(uid_t uid);
 
-/* Returns true if others than its owner may create names in a folder with mode. The bits of the
- * group are also the mask of an ACL. */
+/* Returns true if users other than its owner may create names in a folder with mode. The bits of
+ * the group are also the mask of an ACL. */
 static inline bool folder_is_shared(mode_t mode)
 {
     return mode & (S_IWGRP | S_IWOTH);
@@ -26,7 +26,7 @@ static inline bool folder_is_shared(mode_t mode)
 struct trusted_path {
     int fd;          /* O_PATH: of the folder, or of its parent if it is missing */
     char *resolved;  /* absolute, without links */
-    bool is_missing; /* only its last component is */
+    bool is_missing; /* the last component does not exist, but its parent does */
     bool is_exposed;
 };
 

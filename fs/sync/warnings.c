@@ -41,7 +41,8 @@ static struct warned_path *note(struct warnings *self, enum host_warning_kind ki
     return found;
 }
 
-/* warnings_conclude removes the paths that are not found again until then. */
+/* Marks all paths of kind as not found. warnings_conclude removes each path that has not been noted
+ * again by then. */
 static void doubt_all(struct warnings *self, enum host_warning_kind kind)
 {
     self->is_stale |= self->paths[kind].count > 0;
@@ -114,7 +115,8 @@ static const struct buf *take_output(struct warnings *self, const struct file_se
     return NULL;
 }
 
-/* If the earlier output is unknown, as after a start, only the sources tell what was added. */
+/* If the earlier output is unknown, as after a start, a path counts as added only if it is in
+ * source but not in previous. */
 void warnings_use_output(struct warnings *self, const struct file_set *source,
                          const struct file_set *previous)
 {
@@ -194,7 +196,8 @@ struct backlog {
     size_t count;
 };
 
-/* Moves the paths with the newest date to the list. Returns false if there is none, or no room. */
+/* Moves the paths with the newest date to the list. Returns false if the backlog is empty or the
+ * list is full. */
 static bool list_newest(struct host_warnings *list, enum host_warning_kind kind,
                         struct backlog *backlog)
 {

@@ -1,11 +1,13 @@
-/* Keeps the paths of which a sync client warns the cluster (proto/host_warning.h), each with the
- * revisions that have brought it. So a wait can tell the warnings of its change from older ones.
+/* Keeps the paths about which a sync client warns the cluster (proto/host_warning.h). Each path is
+ * *dated*: it has the range of revisions whose installation has caused the warning. So a command
+ * that waits for a change can tell the warnings of this change from older ones.
  *
  * Invariants
- *   - A path keeps its revisions for as long as it is found.
- *   - It stores nothing. What is found at a start counts as part of the last change of the files.
- *   - Files that are outside the scope at a start cause no warning, because the PATHs were chosen
- *     with them in view.
+ *   - A path keeps its revisions for as long as the cause of its warning is found.
+ *   - Nothing is stored on disk. A warning that is found at a start counts as part of the last
+ *     change of the files.
+ *   - Files that are outside the scope at a start cause no warning, because the user could see them
+ *     when choosing the PATHs.
  *
  * Pure.
  */
@@ -16,7 +18,7 @@
 #include "proto/base/hash_table.h"
 #include "proto/host_warning.h"
 
-#define WARNINGS_OUTPUTS_MAX 3 /* those of the previous, the installed and the next tree */
+#define WARNINGS_OUTPUTS_MAX 3 /* renderer outputs: of the previous, installed and next tree */
 
 /* Zeroed memory has no warning. */
 struct warnings {
@@ -35,7 +37,8 @@ struct warnings {
 
 void warnings_release(struct warnings *self);
 
-/* Sets the first revision to which the findings after a start belong. */
+/* Call it at a start. The warnings that are found first are dated from the revision output_changed
+ * on. */
 void warnings_start(struct warnings *self, kv_rev output_changed);
 /* Notes that the directory has revision. */
 void warnings_advance(struct warnings *self, kv_rev revision);
@@ -45,18 +48,19 @@ void warnings_set(struct warnings *self, enum host_warning_kind kind, const stru
 
 /* Without a renderer: as export_options.outside. */
 void warnings_note_outside(struct warnings *self, const char *path, bool exists);
-/* Without a renderer: notes that an export has ended. The first one finds no added file. */
+/* Without a renderer: notes that an export has ended. Files outside the scope count as added, and
+ * so cause a warning, only if they appear after the first export. */
 void warnings_note_export(struct warnings *self);
 /* With a renderer: remembers which files of its output for source are outside scope. */
 void warnings_note_output(struct warnings *self, const struct file_set *source,
                           const struct file_set *output, const struct scope *scope);
-/* With a renderer: notes that the output for source replaces that for previous, which may be NULL.
- */
+/* With a renderer: notes that the output for source is installed, and replaces the output for the
+ * source previous, which may be NULL. */
 void warnings_use_output(struct warnings *self, const struct file_set *source,
                          const struct file_set *previous);
 
-/* Replaces the paths of HOST_WARNING_EDITED, and updates list at once. They belong to no revision,
- * so no wait prints them. */
+/* Replaces the paths of HOST_WARNING_EDITED, and updates list at once. These warnings belong to no
+ * revision, so a command that waits for a change does not print them. */
 void warnings_set_edited(struct warnings *self, const struct buf *paths);
 
 /* Dates the new paths, and updates list. */

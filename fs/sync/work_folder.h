@@ -1,7 +1,7 @@
 /* The private folders that --render and --check-uses-candidate read and fill.
  *
  * They hold copies, so a command may do anything to them. No link in them is followed. Nothing is
- * flushed. Those that a command reads are kept between runs (source_folder.h).
+ * flushed. The folders that a command reads are kept between runs (source_folder.h).
  *
  * Errors: IO, NO_SPACE. Blocking; any thread.
  */
@@ -27,10 +27,11 @@ enum err_code work_folder_validate_links(const struct file_set *source, struct o
 /* Returns true if some user may not read all of source, apart from its rules. Its renderer needs
  * launch.is_private. */
 bool work_folder_is_private(const struct file_set *source);
-/* Creates entry below the folder root, whose parent exists, for this user alone. */
+/* Creates entry below the folder root, with access for this user only. The parent of entry must
+ * exist. */
 enum err_code work_folder_add(int root, const struct file_entry *entry, struct objects *objects,
                               struct err *err) MUST_USE;
-/* Also gives it its mode, with the access that this user needs. */
+/* Like work_folder_add, but gives the entry its own mode, plus the access that this user needs. */
 enum err_code work_folder_add_with_mode(int root, const struct file_entry *entry,
                                         struct objects *objects, struct err *err) MUST_USE;
 
