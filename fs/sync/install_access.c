@@ -22,7 +22,8 @@ static bool is_substitute(const struct manifest_record *record, const struct fil
     return !is_equal && !is_same_file(record, version, found);
 }
 
-/* Only root can give a planted file to another owner. */
+/* Returns true if a planted file still has its recorded owner. Only root can give a file to another
+ * user, so a new owner is root's decision, and the file no longer counts as planted. */
 static bool stays_planted(const struct manifest_record *record, const struct file_access *found)
 {
     return record->access.is_planted && found->owner.uid == record->access.owner.uid;
@@ -62,7 +63,7 @@ static bool admits_strangers(const struct install_step *folder)
 }
 
 /* Returns true if the parent is planted, or if it is shared and what was found belongs to a
- * stranger who is neither the owner of the parent nor that of -o owner= or a rule. */
+ * stranger who does not own the parent, and whom neither -o owner= nor a rule names. */
 static bool looks_planted(const struct install_step *step, const struct install_step *parent)
 {
     uid_t uid = step->found.uid;
@@ -87,8 +88,10 @@ static bool has_all_secrets(struct installer *installer, const struct manifest_r
     return has_secret;
 }
 
-/* Release 0.5 has recorded no identity, and a crash can lose that of a new file. Private content
- * then shows that the owner could read it before. */
+/* Decides for a record without an identity. A manifest written by release 0.5 has none, and a crash
+ * can lose the identity of a new file. The content then serves as evidence: if the found file has
+ * the installed private content, its owner could read this content already, so the file does not
+ * count as planted. */
 static void choose_unrecorded(struct installer *installer, struct install_step *step,
                               const struct install_step *parent,
                               const struct manifest_record *record)
@@ -119,7 +122,8 @@ static void choose_for_found(struct installer *installer, struct install_step *s
         step->origin != ORIGIN_FOREIGN ||
         (record && (is_folder ? record->ownership == OWNERSHIP_SHARED || record->access.is_folder
                               : record->ownership == OWNERSHIP_CLAIMED));
-    /* Only root mounts, and a folder is never replaced. */
+    /* Only root can make a mount point. A folder whose parent admits no strangers is not from a
+     * stranger either. */
     if (step->found.is_mount_point || (is_folder && !admits_strangers(parent))) {
         step->access.is_planted = parent->access.is_planted;
     } else if (!record || !is_known) {
@@ -134,8 +138,8 @@ static void choose_for_found(struct installer *installer, struct install_step *s
     }
 }
 
-/* In a shared folder, anybody can rename even root's folders. That matters if all can enter them.
- */
+/* Returns true if a stranger may have renamed some other folder to this path. In a shared parent,
+ * anybody can rename even root's folders. This matters only if all users can enter the folder. */
 static bool may_be_moved_in(const struct install_step *folder, const struct install_step *parent)
 {
     const struct target_file *found = &folder->found;
@@ -170,7 +174,8 @@ int install_access_find(struct installer *installer, struct install_step *step,
         if (record && !(record->access.is_folder && record->access.is_planted))
             file_access_assign(&step->access, &record->access);
         /* The content of the substitute is about to count as installed. Without an identity,
-         * choose_unrecorded would later take that as proof that its owner may read it. */
+         * choose_unrecorded would later take the matching content as proof that the substitute's
+         * owner may read the file. */
         if (record && step->is_substitute && !step->access.identity)
             step->access = (struct file_access){
                 .identity = IDENTITY_NEW, .owner = record->local_owner, .acl = step->access.acl};

@@ -106,7 +106,7 @@ static int get_attribute(int fd, const char *name, struct buf *ret)
     return error;
 }
 
-/* An equal value is not set, because that can need a permission. */
+/* Does nothing if the attribute has the value already, because setting it can need a permission. */
 static int set_attribute(int fd, const char *name, struct bytes value)
 {
     struct buf present = {0};
@@ -177,9 +177,11 @@ bool attributes_acl_outlasts(const struct file_access *access, int folder)
     return access->acl.size && (access->granted || !may_inherit_acl(folder));
 }
 
-/* At the first write in a folder of a lower layer, overlayfs makes a copy with a new time of birth.
- * The two are then merged, which shows as a link count of 1. Such a folder has the inode number of
- * the lower one, which is never reused, so that is proof enough. */
+/* A folder on overlayfs needs a weaker comparison. At the first write in a folder of a lower layer,
+ * overlayfs copies the folder to the upper layer, where it gets a new time of birth, and so
+ * possibly a new identity. The two folders are then merged, which shows as a link count of 1. A
+ * merged folder has the inode number of the lower folder, which is never reused. So only the bits
+ * that come from the inode number are compared. */
 int attributes_verify(int fd, uint64_t identity)
 {
     struct stat about;

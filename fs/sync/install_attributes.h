@@ -34,19 +34,20 @@ static inline struct file_owner file_owner_or(struct file_owner owner, struct fi
 /* An identity is a hash that tells a file from another one at the same path; 0 means unknown. Its
  * two lowest bits are flags. */
 #define IDENTITY_NEW 1U       /* set in each; alone, it stands for a file that is yet to be made */
-#define IDENTITY_IS_UNIQUE 2U /* no later file with that inode number has the same one */
+#define IDENTITY_IS_UNIQUE 2U /* no later file with the inode number has the same identity */
 
-/* Who may use one particular file, apart from its mode. Zeroed memory: it is unknown. */
+/* Who may use one particular file, apart from its mode. Zeroed memory means that the access is
+ * unknown. */
 struct file_access {
     uint64_t identity;
     struct file_owner owner;
     struct buf acl;   /* of a regular file; empty: it has none */
-    uint32_t granted; /* the bits of the mode that its mask adds to the published ones */
+    uint32_t granted; /* the mode bits that the ACL's mask adds to the published mode */
     bool is_folder;
     bool is_planted; /* a stranger may have prepared it (install_access.h) */
 };
 
-/* Leaves it unknown. */
+/* Frees the ACL, and resets access to unknown. */
 void file_access_release(struct file_access *access);
 void file_access_assign(struct file_access *to, const struct file_access *from);
 /* Compares owners and ACLs. */
@@ -69,8 +70,8 @@ gid_t attributes_default_group(int folder);
 
 /* Reads the identity, owner and ACL. fd may be of O_PATH, unless it is of a regular file. */
 int attributes_read(int fd, struct file_access *ret) MUST_USE;
-/* Returns true if a removed file had an ACL that it cannot have inherited from folder, which may be
- * of O_PATH. */
+/* Returns true if the ACL of a removed file has to be kept for a later file at its path: the file
+ * had an ACL that it cannot have inherited from folder. folder may be an O_PATH descriptor. */
 bool attributes_acl_outlasts(const struct file_access *access, int folder);
 /* ESTALE: fd has another identity. */
 int attributes_verify(int fd, uint64_t identity) MUST_USE;

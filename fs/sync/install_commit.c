@@ -43,9 +43,10 @@ static int verify(struct target *target, const char *path, struct target_file *e
     return 0;
 }
 
-/* With a second name, the rename does not have to free the old file, and can be undone. It works
- * without one too. The link changes the stamp, so the file is read again here, before any rename.
- */
+/* Makes a hard link to the old file in the hidden folder. With this second name, the rename does
+ * not have to free the old file, and can be undone. The installation also works without the link.
+ * Linking changes the ctime, and so the stamp; the file is therefore verified again here, before
+ * any rename. */
 static int link_old(const struct commit *commit, struct install_step *step)
 {
     struct ends ends;

@@ -12,7 +12,9 @@ static enum file_fate find_fate(const struct installer *installer, const struct 
     if (!record || record->ownership < OWNERSHIP_CLAIMED ||
         record->installed.kind == TARGET_FOLDER || strays_cover(installer, step->path))
         return FATE_PLAIN;
-    if (record->fate == FATE_SEED) /* override would give it back, as the host's own file */
+    /* Even if the present rules say override, the seed stays: override would give it back as the
+     * host's own file. */
+    if (record->fate == FATE_SEED)
         return FATE_SEED;
     if (record->fate == FATE_OVERRIDE && loans_is_taken_back(installer, record))
         return FATE_OVERRIDE;
@@ -26,7 +28,10 @@ static bool is_unchanged(struct installer *installer, const struct manifest_reco
            target_has_content(&installer->target, record->path, &record->installed);
 }
 
-/* A seed that is written once more is recorded with its old word, so that a crash repeats that. */
+/* Plans an existing file whose entry is a seed, and returns true if the file stays as it is. The
+ * exception is a return that makes a managed file a seed again: the file is written once more. For
+ * this step, the path has the fate of a managed file, so that the write is repeated after a crash.
+ * It becomes a seed only after the step has succeeded. */
 static bool plan_seed(struct installer *installer, struct install_step *step,
                       const struct manifest_record *record)
 {
@@ -69,7 +74,8 @@ bool fates_allow_takeover(const struct installer *installer, const struct instal
     return step->fate == FATE_OVERRIDE || (installer->undos.is_return && record && record->fate);
 }
 
-/* A seed that the installer has not written is claimed, so that an inspection misses it. */
+/* A seed that the installer has not written is recorded as claimed, so that an inspection notices
+ * if the file goes missing. */
 bool fates_record_seed(struct installer *installer, const struct install_step *step)
 {
     struct sync_manifest *manifest = &installer->manifest;
@@ -84,7 +90,7 @@ bool fates_record_seed(struct installer *installer, const struct install_step *s
         sync_manifest_set(manifest, record, step->entry ? OWNERSHIP_CLAIMED : OWNERSHIP_NONE,
                           FILE_VERSION_ABSENT);
     record->fate = FATE_SEED;
-    record->earlier_owner = earlier_owner; /* in case the release is taken back */
+    record->earlier_owner = earlier_owner; /* for a return that makes the file managed again */
     sync_manifest_set_former_mode(manifest, record, 0);
     installer_append_path(&installer->kept_seeds, step->path);
     if (!step->entry)

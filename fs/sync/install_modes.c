@@ -5,8 +5,8 @@
 #define LOGGED_LIMITS_MAX 10
 #define READ_BITS (S_IRUSR | S_IRGRP | S_IROTH)
 
-/* Without privileges, the installer could neither compare a file nor fill a folder whose mode
- * excludes its owner. */
+/* Without privileges, the owner always gets access. Otherwise the installer could neither read a
+ * file to compare it, nor write into a folder. */
 struct file_version modes_wanted_version(const struct installer *installer,
                                          const struct file_entry *entry, uint32_t mode_limit,
                                          const struct file_access *access)
@@ -21,8 +21,10 @@ struct file_version modes_wanted_version(const struct installer *installer,
     return version;
 }
 
-/* Returns the bits that a rule may give its group. With an ACL they are its mask, which would admit
- * others too. But a later setfacl does not lock out a group to which a rule has opened the file. */
+/* Returns the bits that a rule may give its group. If the file has an ACL, the group bits are the
+ * ACL's mask, and raising them would admit the ACL's other users and groups too. So the rule gives
+ * nothing then, with one exception: if the rule opened the file first and setfacl came later, the
+ * group keeps its bits. */
 static uint32_t find_group_limit(const struct manifest_record *record,
                                  const struct file_access *access, uint32_t mode)
 {
@@ -45,15 +47,17 @@ void modes_apply_rules(const struct installer *installer, const struct file_entr
         mode |= entry->mode & find_group_limit(record, access, mode);
     if (entry->words.fate == FATE_OVERRIDE)
         mode |= entry->mode & ((mode & READ_BITS) >> 2);
-    /* Release 0.8 has applied no rule to a mode, and an upgrade must not change one. */
+    /* A file that release 0.8 has installed has a mode without these exceptions. It keeps this mode
+     * while its entry is unchanged, because an upgrade must not change a mode. */
     bool is_older = mode != version->mode && record && manifest_record_matches(record, version) &&
                     options->is_unchanged && options->is_unchanged(options->context, entry);
     if (!is_older)
         version->mode = mode;
 }
 
-/* A takeover sets the limit. A local chmod to exactly the published mode raises it, but a rule that
- * has given the file that mode does not: the limit must hold again when the rule goes. */
+/* A takeover sets the limit to the mode of the local file. A later chmod to exactly the published
+ * mode raises the limit. If the file has the published mode only because of a rule, the limit
+ * stays, because it must hold again when the rule goes. */
 uint32_t modes_choose_limit(const struct install_step *step, const struct manifest_record *record)
 {
     const struct file_version *found = &step->found.version;
@@ -72,8 +76,8 @@ uint32_t modes_choose_limit(const struct install_step *step, const struct manife
 }
 
 /* Returns the bits that setfacl has added to the published mode. In a file with an ACL, the bits of
- * the group show its mask. So if a local edit has changed only those, the added ones count as
- * granted, and the removed ones no longer do. */
+ * the group show its mask. So if a local edit has changed only the group bits, the bits that it has
+ * added count as granted, and the bits that it has removed no longer do. */
 uint32_t modes_find_granted(const struct install_step *step, const struct manifest_record *record)
 {
     const struct file_version *found = &step->found.version;
@@ -108,8 +112,8 @@ static char *describe_loss(const struct installer *installer, unsigned before, u
         return mem_xformat("loses read access: its mode was %o, and is published as %o; if a "
                            "service needs it, publish another mode, or run chown or setfacl on it",
                            before, after);
-    /* The mode for a secret differs from the present one only in u+w: any change ends the
-     * warning. */
+    /* The mode that is suggested for a secret differs from the present mode only in u+w. It stays
+     * private, but any change of the mode ends the warning. */
     return mem_xformat("loses read access: its mode was %o, and --render makes it %o; let the "
                        "renderer run \"chmod %o\" on it, or \"chmod %o\" if it is a secret",
                        before, after, before, after ^ S_IWUSR);

@@ -1,11 +1,13 @@
 /* Chooses the mode of an installed path, and explains it where that may surprise.
  *
- * It is the published mode, but at most that of a file that was taken over. What setfacl has added
- * to the mask of an ACL stays. Rules make two exceptions to that limit, for as long as they last:
+ * A file gets the published mode. If it has taken over a local file, it gets no bit that the local
+ * file lacked: this is the *mode limit*. Bits that setfacl has added to the mask of an ACL stay.
+ * Rules make two exceptions to the limit, for as long as the rules apply:
  *
  *   - With override, those who may read the file get the published execute bits.
  *   - A group that owner= names gets the published bits, unless the file has an ACL, or is
- *     published with any bit for others. Git gives every file such bits, so they state nothing.
+ *     published with any bit for others. A Git checkout gives every file such bits, so a mode like
+ *     644 does not show that the publisher wants to grant access.
  */
 #ifndef FS_SYNC_INSTALL_MODES_H
 #define FS_SYNC_INSTALL_MODES_H
@@ -16,23 +18,28 @@
 struct file_version modes_wanted_version(const struct installer *installer,
                                          const struct file_entry *entry, uint32_t mode_limit,
                                          const struct file_access *access);
-/* Adds the exceptions to that version, unless the file was installed without them and entry has not
- * changed since. entry and record may be NULL. */
+/* Adds the exceptions of the rules to version, a result of modes_wanted_version. They are not added
+ * if the file was installed without them and entry has not changed since. entry and record may be
+ * NULL. */
 void modes_apply_rules(const struct installer *installer, const struct file_entry *entry,
                        const struct manifest_record *record, struct file_owner ruled_owner,
                        const struct file_access *access, struct file_version *version);
 /* These take a step whose origin and access are known. record may be NULL. */
 uint32_t modes_choose_limit(const struct install_step *step, const struct manifest_record *record);
 uint32_t modes_find_granted(const struct install_step *step, const struct manifest_record *record);
-/* Returns true if step, or an earlier one since the start, lets a group read only by its rule. */
+/* Returns true if a group can read the file only because of its rule, and step or an earlier step
+ * since the start has opened the file to this group. */
 bool modes_is_opened(const struct install_step *step, const struct manifest_record *record);
 
-/* Logs it if step, a change that has its record, takes read access away. If a renderer does so, the
- * record remembers that until the mode, owner or ACL changes again. */
+/* Logs a warning if step takes read access away. step must be a change, with step->record set. If a
+ * renderer has caused the loss, the record keeps the former mode until the mode, owner or ACL
+ * changes again. */
 void modes_note_change(struct installer *installer, const struct install_step *step);
-/* Describes those records; ret is empty if there is none. */
+/* Writes to ret a warning about the paths from which a renderer has taken read access away. ret is
+ * empty if there is no such path. */
 void modes_describe_unreadable(const struct installer *installer, char *ret, size_t size);
-/* Logs the new entries of files whose mode was limited. */
+/* Logs the entries of files that are new or have a new mode, and that lack a published bit because
+ * of their mode limit. */
 void modes_log_limited(const struct installer *installer, const struct file_set *files);
 
 #endif

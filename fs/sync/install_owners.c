@@ -2,7 +2,8 @@
 
 #include <unistd.h>
 
-/* A stored tree may be older than -o owner=. */
+/* -o owner= suspends the rule here too, because a stored tree may have been made before the option
+ * was given. */
 static struct file_owner ruled_owner_of(const struct installer *installer,
                                         const struct file_entry *entry)
 {
@@ -12,7 +13,7 @@ static struct file_owner ruled_owner_of(const struct installer *installer,
                                entry->words.has_gid ? entry->words.gid : GID_DEFAULT};
 }
 
-/* Returns the parts of owner that mask has too. */
+/* Returns the user and the group of owner, each only if it is set in mask. */
 static struct file_owner parts_of(struct file_owner owner, struct file_owner mask)
 {
     return (struct file_owner){mask.uid == UID_DEFAULT ? UID_DEFAULT : owner.uid,

@@ -5,16 +5,18 @@
  *   3. the *earlier* owner, which the path had before a rule gave it another one;
  *   4. the owner of the file that is replaced (install_access.h).
  *
- * The earlier owner is recorded before a rule takes effect, and is forgotten only after it has
- * returned. So neither a crash nor a failed installation leaves the owner of a rollback in place.
- * A planted owner is never recorded, because the file may be private by the time it would return.
+ * The earlier owner is recorded before a rule takes effect, and is forgotten only after the file
+ * has this owner again. So even after a crash or a failed installation, a rule that is rolled back
+ * does not leave its owner on the file. The owner of a planted file (install_access.h) is never
+ * recorded as the earlier one, because the file may be private by the time the rule goes.
  */
 #ifndef FS_SYNC_INSTALL_OWNERS_H
 #define FS_SYNC_INSTALL_OWNERS_H
 
 #include "fs/sync/install_plan.h"
 
-/* Returns true if record has the rule of entry, and no earlier owner is due. */
+/* Returns true if record already has the owner that the rule of entry names, and no earlier owner
+ * has to be restored. */
 bool owners_are_settled(const struct installer *installer, const struct manifest_record *record,
                         const struct file_entry *entry);
 /* Sets owner, ruled_owner and earlier_owner from the entry and record, which may be NULL. */

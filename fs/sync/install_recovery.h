@@ -6,12 +6,13 @@
 #include "fs/sync/install_state.h"
 
 /* Ends an installation, whether it has succeeded, failed or crashed: removes the hidden folders,
- * flushes the changed ones, and only then records the outcome. It may be repeated. */
+ * flushes the changed folders, and only then records the outcome. It may be repeated. */
 enum err_code install_settle(struct installer *installer, struct manifest_record **records,
                              struct err *err) MUST_USE;
 
 /* Marks the records that need a repair, and returns their number. Gives up the paths outside the
- * scope. If the directory is another one than before, files that differ are foreign, not edited. */
+ * scope. If the directory has been replaced (is_other_directory), files that differ are foreign,
+ * not edited. */
 size_t install_inspect(struct installer *installer, struct manifest_record **records,
                        bool is_other_directory);
 /* Inspects only the owned files that were not yet seen to be as installed, and marks none. */

@@ -5,7 +5,7 @@
 #include "proto/base/hash.h"
 
 /* Returns the value for manifest_record.tolerated, which is never 0. It includes -o owner=, so that
- * a new one ends the tolerance. */
+ * a change of this option ends the tolerance. */
 static uint64_t hash_attributes(const struct installer *installer, const struct target_file *found)
 {
     const uint32_t facts[] = {found->version.mode, found->uid, found->gid, installer->owner.uid,
@@ -28,7 +28,8 @@ static void review_owned(struct installer *installer, struct manifest_record *re
                         file_owner_matches(record->access.owner, found->uid, found->gid);
     if (is_unchanged || found->version.kind != record->installed.kind)
         return;
-    (void)install_access_follow(installer, record, found); /* a substitute passes nothing on */
+    /* Records the new owner and ACL for later versions, unless the file is a substitute. */
+    (void)install_access_follow(installer, record, found);
     sync_manifest_edit(&installer->manifest, record->path)->tolerated =
         hash_attributes(installer, found);
     sync_manifest_set_former_mode(&installer->manifest, record, 0);
@@ -44,7 +45,7 @@ void install_review(struct installer *installer, const char *path)
     if (ownership == OWNERSHIP_OWNED) {
         review_owned(installer, record, &found);
     } else if (ownership == OWNERSHIP_NONE && strays_cover(installer, path)) {
-        /* For a stray file, any value but 0 spares it. */
+        /* Any value but 0 keeps --delete from removing the stray file. */
         sync_manifest_edit(&installer->manifest, path)->tolerated = 1;
         installer_log(installer, LOG_LEVEL_NOTICE, path,
                       "is not published, but stays: it has come back during --on-change");

@@ -1,6 +1,7 @@
-/* Tolerates what --on-change does to the paths that it runs for: another mode or owner of the
- * installed file, or a new file in the place of a stray one. A repair would run it again, without
- * end. The next version of such a file gets its published mode, for the command to change.
+/* Tolerates what --on-change does to the paths that it runs for: it may give an installed file
+ * another mode or owner, or create a removed stray file again. Repairing such a change would run
+ * the command again, which would repeat the change, without end. The next version of such a file
+ * gets its published mode, and the command can then change it again.
  */
 #ifndef FS_SYNC_INSTALL_REVIEW_H
 #define FS_SYNC_INSTALL_REVIEW_H

@@ -1,7 +1,8 @@
 /* Writes the new files, links and folders of a plan, without changing any target.
  *
- * Each is a numbered entry of the hidden folder in its step's base. So it is on the right
- * filesystem, inherits the group, default ACL and label, and matches no pattern such as "*.conf".
+ * Each is written as a numbered entry of a hidden folder, which lies in the nearest existing folder
+ * above its path (install_step.base). So it is on the right filesystem, inherits the group, default
+ * ACL and label, and matches no pattern such as "*.conf".
  */
 #ifndef FS_SYNC_INSTALL_STAGE_H
 #define FS_SYNC_INSTALL_STAGE_H
@@ -15,7 +16,8 @@ struct staged_names {
 
 struct staged_names install_staged_names(const struct install_plan *plan,
                                          const struct install_step *step);
-/* Afterwards all contents are durable, and mount points have space for theirs. */
+/* Afterwards, all staged contents are durable. A file that is a mount point is not staged, but has
+ * disk space allocated for its new content. */
 enum err_code install_stage(struct installer *installer, const struct install_plan *plan,
                             struct err *err) MUST_USE;
 

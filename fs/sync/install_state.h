@@ -17,11 +17,12 @@ struct installer {
     bool needs_recovery; /* records may be unsettled, or were not inspected */
     struct installer_undos undos;
     struct installer_privacy privacy;
-    struct buf unreviewed;        /* the paths that await installer_review */
-    struct buf kept_seeds;        /* for installer_take_kept_seeds */
-    struct buf edits;             /* for installer_take_edits */
-    struct scope spared;          /* by installer_spare */
-    struct hash_table met_strays; /* since the last change of the set (install_strays.h) */
+    struct buf unreviewed; /* the paths that await installer_review */
+    struct buf kept_seeds; /* for installer_take_kept_seeds */
+    struct buf edits;      /* for installer_take_edits */
+    struct scope spared;   /* by installer_spare */
+    /* The stray files that were removed or logged since the set last changed (install_strays.h). */
+    struct hash_table met_strays;
     /* The size of the copies of stray files: now, and at the last warning (install_copies.h). */
     uint64_t deleted_size, logged_deleted_size;
 };

@@ -8,11 +8,12 @@
 #include "fs/sync/folder_visit.h"
 #include "proto/base/hash.h"
 
-#define SPARE_BYTES_MAX ((uint64_t)256 << 20) /* that copies leave free on the data disk */
+/* The space that copies leave free on the data disk. */
+#define SPARE_BYTES_MAX ((uint64_t)256 << 20)
 
 struct search {
     struct installer *installer;
-    bool uses_manifest; /* instead of files */
+    bool uses_manifest; /* the manifest says what is published, instead of files */
     const struct file_set *files;
     struct stat data_folder;
     uint64_t space; /* for further copies */
@@ -60,7 +61,8 @@ bool strays_cover(const struct installer *installer, const char *path)
     return is_covered;
 }
 
-/* NFS and FUSE give such names to removed files that are still open. */
+/* Returns true for names that installers and filesystems use themselves. NFS and FUSE give the
+ * names ".nfs0*" and ".fuse_hidden*" to removed files that are still open. */
 static bool is_internal(const char *path)
 {
     struct bytes name = bytes_of_text(target_path_name(path));
@@ -149,7 +151,8 @@ static int add_name(void *context, int folder, const char *name)
     return 0;
 }
 
-/* It lists first, so that deep trees need no more descriptors. */
+/* Reads all names before it descends, so that the number of open descriptors does not grow with the
+ * depth of the tree. */
 static bool search_folder(struct search *search, const char *path, const struct target_file *folder)
 {
     struct buf names = {0};

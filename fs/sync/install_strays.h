@@ -12,13 +12,15 @@
 
 #include "fs/sync/install_plan.h"
 
-/* Returns true if the installer may replace a foreign file at path. */
+/* Returns true if --delete applies to path, so that the installer may replace or remove a foreign
+ * file there. */
 bool strays_cover(const struct installer *installer, const char *path);
 
-/* Appends the paths that files lacks and that can go, each with a NUL. */
+/* Appends the paths in the directory that are not in files and can be removed, each with a NUL. */
 void strays_list(struct installer *installer, const struct file_set *files, struct buf *ret);
-/* Counts those that the manifest lacks. A service may write its cache again after each reload, so a
- * path that has been removed once does not count until strays_forget. */
+/* Counts the removable paths that are not in the manifest. A service may write its cache again
+ * after each reload, and each removal would cause another reload. So a path that has been removed
+ * once does not count until strays_forget. */
 size_t strays_count(struct installer *installer);
 void strays_note_removed(struct installer *installer, const struct install_plan *plan);
 void strays_forget(struct installer *installer);

@@ -21,7 +21,7 @@
 
 #define FOLDER_FLAGS (O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 #define TIMESTAMP_STEP_MAX_S 2 /* the coarsest resolution of file times, as on FAT */
-#define FINE_STEP_MAX_MS 50    /* of those that have fractions of a second */
+#define FINE_STEP_MAX_MS 50    /* the coarsest resolution of times with fractions of a second */
 
 bool file_version_has_content(const struct file_version *version)
 {
@@ -71,7 +71,8 @@ static int create_root(struct target *target, const struct trusted_path *path, b
     if (fd < 0)
         return errno;
     /* Only a folder that this call has made is changed. At an exposed path, a stranger may have
-     * swapped it for another one since mkdirat, and mode 0755 could reveal the files in that. */
+     * swapped it for another one since mkdirat, and mode 0755 could reveal the files in the other
+     * folder. */
     if (!is_created || (path->is_exposed && !target_is_empty(target)))
         return 0;
     /* At the first creation, the directory inherits ACLs like any new folder. If it has vanished
@@ -80,7 +81,8 @@ static int create_root(struct target *target, const struct trusted_path *path, b
     int error = path->is_exposed && has_existed ? attributes_set_acl(fd, BYTES_EMPTY) : 0;
     if (!error)
         error = fchmod(fd, TARGET_ROOT_MODE) != 0 ? errno : flusher_add_folder(NULL, fd, ".");
-    /* Without a flusher, a folder is flushed at once. That of the parent makes the name durable. */
+    /* Without a flusher, a folder is flushed at once. The flush of the parent makes the new name
+     * durable. */
     return error ? error : flusher_add_folder(NULL, fd, "..");
 }
 
@@ -100,7 +102,8 @@ static int create_stand_in(struct target *target, const struct trusted_path *pat
     return error;
 }
 
-/* Device numbers change with a reboot, and inode numbers are reused at once. */
+/* Computes target.id. It uses the filesystem's id, because device numbers change with a reboot, and
+ * the time of birth, because inode numbers are reused at once. */
 static int identify(int fd, uint64_t *ret_id)
 {
     struct stat about;
@@ -261,8 +264,10 @@ static bool is_private(const struct stat *about)
     return about->st_uid == geteuid() && !(about->st_mode & (S_IRWXG | S_IRWXO));
 }
 
-/* Another user could prepare the hidden folder, and read or replace what is staged. NFS, SMB and
- * FAT may show other owners or modes, but then they do so for a new file too. */
+/* Returns true if only this user can access the hidden folder. Another user could have prepared the
+ * folder, in order to read or replace what is staged. NFS, SMB and FAT may show another owner or
+ * mode even for this user's folder. They then do so for a new file too, which a probe file
+ * reveals. */
 static bool is_trusted(int hidden)
 {
     static const char name[] = FILE_RESERVED_PREFIX "-probe";
@@ -385,7 +390,8 @@ int target_stat(struct target *target, const char *path, struct target_file *ret
     int error = target_stat_basic(target, path, ret);
     if (error || ret->version.kind == TARGET_ABSENT)
         return error;
-    /* On older kernels, only the rename finds these. The parent is still open. */
+    /* Older kernels do not report these attributes, and then only a failing rename reveals them.
+     * target_stat_basic has left the parent open. */
     if (statx(target->folder.fd, target_path_name(path), AT_SYMLINK_NOFOLLOW, 0, &more) == 0) {
         ret->is_mount_point = more.stx_attributes & STATX_ATTR_MOUNT_ROOT;
         ret->is_immutable = more.stx_attributes & (STATX_ATTR_IMMUTABLE | STATX_ATTR_APPEND);

@@ -1,8 +1,8 @@
 /* Access to the directory that receives the files, while other users may change it.
  *
- * Each name below it is resolved from a descriptor, and no link is followed. A folder whose access
- * was read must remain the same one until the target is closed. A target holds at most three
- * descriptors. Functions of type int return 0 or an errno.
+ * Each name below it is resolved from a descriptor, and no link is followed. Once the access of a
+ * folder has been read, the target accepts no other folder at that path until it is closed. A
+ * target holds at most three descriptors. Functions of type int return 0 or an errno.
  */
 #ifndef FS_SYNC_INSTALL_TARGET_H
 #define FS_SYNC_INSTALL_TARGET_H
@@ -87,12 +87,15 @@ struct bytes target_path_parent(struct bytes path);
 const char *target_path_name(const char *path);
 
 /* These lend an O_PATH descriptor until the next call on the target. ENOENT: also if a file or a
- * link is in the place of a folder. ESTALE: another folder is. */
+ * link is in the place of a folder. ESTALE: the folder at the path is not the expected one
+ * (target_expect_folder). */
 int target_folder(struct target *target, struct bytes path, int *ret_fd) MUST_USE;
 int target_parent(struct target *target, const char *path, int *ret_fd) MUST_USE;
-/* Lends the hidden subfolder of folder until its own next call, and creates it if necessary. */
+/* Lends a descriptor of the hidden subfolder of folder, until the next call of target_hidden.
+ * Creates the subfolder if necessary. */
 int target_hidden(struct target *target, struct bytes folder, int *ret_fd) MUST_USE;
-/* Removes that subfolder, if it exists, with the entries that begin with the reserved prefix. */
+/* Removes the hidden subfolder of folder, if it exists, with its entries that begin with the
+ * reserved prefix. */
 int target_remove_hidden(struct target *target, struct bytes folder) MUST_USE;
 
 /* Describes path, which may be absent, without its digest. */
