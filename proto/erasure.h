@@ -1,8 +1,9 @@
 /* Erasures: HISTORY_ERASE drops the content of old versions, and HISTORY_ERASE_PLAN chooses them
  * (history.h). Keys, sizes, attributes, authors and times stay. mvcc/store/erase.h has the rules.
  *
- * A list of versions is part of a log entry. It has for each: the size of the key (varint; 0 for
- * the key of the previous version), the key, and the main and sub revision (varints).
+ * A list of versions is part of a log entry. Each version is encoded as the size of its key
+ * (varint; 0 repeats the key of the previous version), the key, and the main and sub revision
+ * (varints).
  *
  * Pure.
  */
@@ -11,7 +12,9 @@
 
 #include "proto/kv.h"
 
-#define ERASURE_VERSIONS_MAX 1000 /* in one entry, which delays all others for milliseconds */
+/* The most versions in one log entry. Applying so many delays all other entries for
+ * milliseconds. */
+#define ERASURE_VERSIONS_MAX 1000
 
 /* Returns true if a request has failed because it needs erased content. The code is then COMPACTED,
  * which mounts and etcd's clients handle. */
@@ -28,7 +31,7 @@ struct erasure_version {
     int64_t sub;
 };
 
-/* previous_key is that of the last version in list, or empty. */
+/* previous_key is the key of the last version in list, or empty. */
 void erasure_list_append(struct buf *list, struct bytes previous_key,
                          const struct erasure_version *version);
 
@@ -39,42 +42,48 @@ struct erasure_cursor {
 
 /* Moves to the next version. Returns false at the end, and for malformed input. */
 bool erasure_cursor_next(struct erasure_cursor *cursor);
-/* Replaces ret by the next versions: at most count_max, and no more bytes than an entry or a query
- * takes. Returns false if none is left. */
+/* Replaces ret by a list of the next versions: at most count_max, and few enough bytes to fit into
+ * one log entry or query. Returns false if no version is left. */
 bool erasure_cursor_take(struct erasure_cursor *cursor, size_t count_max, struct buf *ret);
-/* Returns true if list is well-formed, and one entry takes it. */
+/* Returns true if list is well-formed, and has at most ERASURE_VERSIONS_MAX versions. */
 bool erasure_list_fits_entry(struct bytes list);
 
 /* ---- plans ---- */
 
 enum erasure_kind {
-    /* What loses content: */
-    ERASURE_FILE,    /* old versions of key; none if it is an earlier name that is erased already */
-    ERASURE_UNSAVED, /* pieces of no version, as a rule never saved; it has no key */
-    ERASURE_OUTPUT,  /* what commands of hosts have printed; it has no key either */
-    /* What keeps it, or may: */
+    /* Items whose content is erased: */
+    /* Old versions of key. An earlier name of a file gets an item even if it has nothing left to
+     * erase. */
+    ERASURE_FILE,
+    ERASURE_UNSAVED, /* chunks that no version uses, as a rule never saved; has no key */
+    ERASURE_OUTPUT,  /* the output of failed commands of hosts; has no key */
+    /* Remarks: items about files that keep the content, or may keep it. */
     ERASURE_MOVED,   /* key was renamed to other, which is outside the paths */
     ERASURE_LINKED,  /* other is a hard link of key, outside the paths */
     ERASURE_COPY,    /* key is a backup or swap file that still exists */
-    ERASURE_SHARED,  /* old versions of key have pieces of the files, and are outside the paths */
-    ERASURE_SIMILAR, /* key is deleted, and only may have been a copy or an earlier name of a file */
-    ERASURE_CURRENT, /* the current version of key has the text of a search */
+    ERASURE_SHARED,  /* key is outside the paths; its old versions share chunks with the files */
+    ERASURE_SIMILAR, /* key is deleted; it may or may not have been a copy or an earlier name */
+    ERASURE_CURRENT, /* the current version of key contains the text that was searched for */
     ERASURE_KIND_COUNT
 };
 
 struct erasure_item {
     enum erasure_kind kind;
     struct bytes key, other;
-    uint64_t version_count; /* of the key itself */
-    uint64_t bytes;         /* that return to the quota */
+    uint64_t version_count; /* of key itself, without its chunks and its copies in pins */
+    uint64_t bytes;         /* that the erasure returns to the quota */
 };
 
 struct erasure_plan {
-    /* Entries must take them in this order. Then a plan that is made after an interruption still
-     * finds the rest, because no list of pieces is erased before its pieces. */
+    /* The versions must be erased in this order, which puts each chunk before the lists that refer
+     * to it. A plan finds chunks through these lists. So if an erasure is interrupted, the next
+     * plan still finds the remaining chunks. */
     struct bytes versions;
-    kv_rev revision; /* for the entries: it has superseded all versions */
-    kv_rev floor;    /* what it has superseded may be compacted or erased already */
+    /* For the log entries: all versions were superseded at or before this revision. */
+    kv_rev revision;
+    /* Versions that were superseded at or before this revision may be compacted or erased
+     * already. */
+    kv_rev floor;
     const struct erasure_item *items;
     size_t item_count;
 };
@@ -86,8 +95,10 @@ bool erasure_plan_decode(struct bytes from, struct arena *arena, struct erasure_
 /* ---- pages of a search ---- */
 
 struct erasure_page {
-    struct bytes versions; /* that have the text. Such lists can be concatenated */
-    struct bytes unpacked; /* current versions that have it only among their overwritten bytes */
+    struct bytes versions; /* those that contain the text; the lists of pages can be concatenated */
+    /* Current versions of large files that contain the text only in overwritten bytes, which their
+     * chunks still hold. */
+    struct bytes unpacked;
     struct bytes bookmark; /* for the next page; empty: this is the last one */
     uint64_t searched_bytes;
 };

@@ -24,10 +24,13 @@ static void append_padding(struct wal *wal)
     free(zeros);
 }
 
-/* Adds one padding record to the active segment, or ends it when little is left. It first waits
- * until no spare has old bytes and no job is in flight, which could add such a spare. It also waits
- * until all spares exist, because the last is reserved for votes and marks, and until the previous
- * padding is flushed. */
+/* Adds one padding record to the active segment, or ends the segment when little of it is left.
+ * Does nothing until:
+ *
+ *   - no spare segment has old bytes, and no job is in flight that could add such a spare;
+ *   - all spares exist, because the last one is reserved for votes and marks;
+ *   - the previous padding is flushed.
+ */
 static void end_segment(struct wal *wal)
 {
     if (wal->prepare || wal_find_spare_to_erase(wal) < wal->spare_count ||
@@ -46,8 +49,9 @@ static void end_segment(struct wal *wal)
     wal->erasure.index = wal->last_index;
 }
 
-/* Ignores the last_index of the segments: it also counts entries that were replaced, and an idle
- * log would never reach it. */
+/* Releases the segments up to erasure.last_segment by their numbers, and not by their last_index. A
+ * segment's last_index also counts entries that were replaced later, so it can be above the end of
+ * the log, and an idle log would never reach it. */
 static void release_segments(struct wal *wal)
 {
     while (wal->segments[wal->released_count].number <= wal->erasure.last_segment)
@@ -63,8 +67,8 @@ enum wal_erase_state wal_erase_step(struct wal *wal, raft_index *ret_index)
         end_segment(wal);
     if (!erasure->is_cut)
         return WAL_ERASE_WORKING;
-    /* Entries may have been replaced by fewer since the cut, and no mark could cover the old
-     * index. */
+    /* Since the segment ended, its last entries may have been replaced by fewer new ones. The log
+     * then ends before erasure->index, and no mark could cover that index. */
     if (erasure->index > wal->last_index)
         erasure->index = wal->last_index;
     if (wal->durable_mark < erasure->index) {

@@ -10,9 +10,10 @@
 #include "proto/base/limits.h"
 #include "proto/piece_edit.h"
 
-/* Of the versions, and of the items. A plan must fit into one response. */
+/* The limit for the versions of a plan, and also for its items. A plan must fit into one
+ * response. */
 #define PLAN_PART_BYTES (SOCKET_RESPONSE_SIZE_MAX / 3)
-#define ITEM_BYTES 32 /* without its keys */
+#define ITEM_BYTES 32 /* the size of an item without its keys */
 
 struct listed_version {
     const struct loaded_key *key;
@@ -38,7 +39,7 @@ void erasure_list_remark(struct erasure_list *list, enum erasure_kind kind, stru
     buf_append(&list->remarks, bytes_of(&item, sizeof item));
 }
 
-/* ---- pieces ---- */
+/* ---- chunks ---- */
 
 static void want_piece(struct erasure_list *list, struct loaded_key *piece,
                        struct loaded_key *payer)
@@ -49,7 +50,7 @@ static void want_piece(struct erasure_list *list, struct loaded_key *piece,
     buf_append(&list->pieces, bytes_of((const void *)&piece, sizeof(struct loaded_key *)));
 }
 
-/* The pieces of one version. */
+/* The state for collecting the chunks of one version. */
 struct marking {
     struct erasure_list *list;
     struct loaded_key *payer;
@@ -76,7 +77,9 @@ static enum err_code mark_extents(struct marking *marking, struct bytes extents,
     return code;
 }
 
-/* Reads a base only for the first of its patches: a database has many versions with long lists. */
+/* Collects the chunks of a patched list (proto/piece_edit.h): those in the patch, the chunk that
+ * holds the base list, and those in the base list. The base is read only for the first patch that
+ * refers to it, because a database has many versions, and their lists are long. */
 static enum err_code want_patched(struct marking *marking, uint64_t base_id, struct bytes patch)
 {
     const struct history_source *source = marking->list->lives.source;
@@ -104,7 +107,9 @@ static enum err_code want_pieces(struct marking *marking)
                                                           : mark_extents(marking, stored, false);
 }
 
-/* A list whose base is erased had the pieces of that base erased before. */
+/* Collects the chunks of version, if it is stored in chunks. COMPACTED means that its base list is
+ * erased. That is no error: a plan puts the chunks of a base before the base, so the earlier
+ * erasure has dealt with them. */
 static enum err_code mark_pieces(struct erasure_list *list, const struct life_version *version,
                                  struct loaded_key *payer)
 {
@@ -119,7 +124,9 @@ static enum err_code mark_pieces(struct erasure_list *list, const struct life_ve
     return code == ERR_COMPACTED ? ERR_OK : code;
 }
 
-/* Adds key if it is a piece that no file has used: the first would have put it without its lease. */
+/* Adds key if it is a chunk that was deleted before any file used it. A chunk is written with a
+ * lease, and the first file that uses it puts it again without the lease. So a chunk that still had
+ * its lease when it was deleted was never used. */
 static enum err_code add_unsaved(void *context, struct bytes key)
 {
     struct erasure_list *list = context;
@@ -133,7 +140,17 @@ static enum err_code add_unsaved(void *context, struct bytes key)
     return code;
 }
 
-/* A piece that an erasure has spared loses its last user if the floor passes that, but not the piece. */
+/* Returns true if the chunk of head, which was deleted at the revision deleted, may be an orphan:
+ * it still has its content, but no readable version refers to it. For example:
+ *
+ *   1. The files a and b share a chunk. b stops using it at revision 10, and a at revision 20,
+ *      which deletes the chunk.
+ *   2. An erasure of a spares the chunk, because the old version of b still uses it.
+ *   3. A compaction at revision 15 removes that version of b. It keeps the chunk, which still
+ *      existed at revision 15.
+ *
+ * Now no list leads to the chunk, so an erasure that only followed files would never remove it.
+ */
 static bool may_be_orphan(const struct history_source *source, const struct head *head,
                           kv_rev deleted)
 {
@@ -141,7 +158,7 @@ static bool may_be_orphan(const struct history_source *source, const struct head
            deleted <= source->erased_floor;
 }
 
-/* Reads the heads of all pieces, and loads only those that may have no user. */
+/* Reads the heads of all chunks, and loads only those that may have no user. */
 static enum err_code search_all_pieces(struct erasure_list *list)
 {
     struct key_cursor cursor = {.lives = &list->lives};
@@ -227,7 +244,7 @@ static void sort_intervals(struct buf *intervals)
     intervals->size = kept * sizeof *all;
 }
 
-/* The cursor stands in the pin whose keys begin with space. */
+/* space is the prefix of the keys of one pin's copies. The cursor is at the first of these keys. */
 static enum err_code add_copies_of_pin(struct erasure_list *list, struct key_cursor *cursor,
                                        struct bytes space, struct arena *arena)
 {
@@ -248,7 +265,9 @@ static enum err_code add_copies_of_pin(struct erasure_list *list, struct key_cur
     return code;
 }
 
-/* Moves into the copies of the pin after *marker, which is NULL at first, and again at the end. */
+/* Moves the cursor to the copies of the next pin, and sets *marker to that pin's marker: the key
+ * that exists as long as the pin does (mvcc/index/pinned.h). *marker is NULL before the first call,
+ * and becomes NULL again after the last pin. */
 static enum err_code next_pin(struct key_cursor *cursor, struct loaded_key **marker,
                               struct arena *arena)
 {
@@ -263,8 +282,8 @@ static enum err_code next_pin(struct key_cursor *cursor, struct loaded_key **mar
     return code;
 }
 
-/* The copies of a pin that still exists are current, and so are not added. Its marker tells that
- * without reading them. */
+/* Skips the pins that still exist, because their copies are current and cannot be erased. The
+ * marker shows whether a pin exists, so these copies need not be read. */
 enum err_code erasure_list_add_copies(struct erasure_list *list)
 {
     struct key_cursor cursor = {.lives = &list->lives};
@@ -325,7 +344,8 @@ static enum err_code spare_shared_pieces(struct erasure_list *list)
     return code;
 }
 
-/* Puts the pieces before the files, and among them the lists last (erasure_plan.versions). */
+/* Orders the versions as erasure_plan.versions requires: first the chunks with data, then the
+ * chunks that hold base lists, and then the files. */
 static enum err_code prepend_pieces(struct erasure_list *list)
 {
     struct buf files = list->versions;
@@ -338,7 +358,8 @@ static enum err_code prepend_pieces(struct erasure_list *list)
     return code;
 }
 
-/* Of the versions with one value, the newest comes first: it has the name that users know. */
+/* Groups the versions that share a value. The newest of a group comes first, so count_bytes reports
+ * the value under its latest name, which is the one that users know. */
 static int by_place(const void *left, const void *right)
 {
     const struct listed_version *a = left, *b = right;
@@ -346,7 +367,8 @@ static int by_place(const void *left, const void *right)
     return order ? order : revision_compare(b->version->mod, a->version->mod);
 }
 
-/* A value is freed if all its owners are listed. It reorders the versions. */
+/* Adds the size of each freed value to a payer. A value is freed only if all versions that share it
+ * are listed. Reorders listed. */
 static enum err_code count_bytes(const struct history_source *source, struct listed_version *listed,
                                  size_t count)
 {

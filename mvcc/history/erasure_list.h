@@ -1,7 +1,10 @@
-/* Collects the versions of an erasure, with all other places that hold their content: the pieces of
- * large files, and the copies that released pins have left. Its result is a plan (proto/erasure.h).
- * erasure_plan.h decides which files go into it. A piece stays if a version of
- * another file uses it (shared_pieces.h).
+/* Collects the versions of an erasure, and adds the other places that hold their content: the
+ * chunks of large files, and the copies that released pins have left. The result is a plan
+ * (proto/erasure.h). erasure_plan.h decides which files go into the list. A chunk stays if a
+ * version of another file uses it (shared_pieces.h).
+ *
+ * Each listed version has a *payer*: the file under which the plan reports the freed bytes. A
+ * *remark* is an item of the plan that names a file whose content is not erased.
  */
 #ifndef MVCC_HISTORY_ERASURE_LIST_H
 #define MVCC_HISTORY_ERASURE_LIST_H
@@ -13,38 +16,41 @@
 struct erasure_list {
     struct lives lives;
     struct buf versions;       /* of struct listed_version */
-    struct buf pieces;         /* of struct loaded_key *: those with a payer */
-    struct buf intervals;      /* of struct key_interval */
+    struct buf pieces;         /* of struct loaded_key *: the chunks that may be erased */
+    struct buf intervals;      /* of struct key_interval: the keys to look for in pins */
     struct buf remarks;        /* of struct erasure_item */
-    struct loaded_key unsaved; /* the payer of pieces that no version uses */
-    struct loaded_key output;  /* that of records and notes */
+    struct loaded_key unsaved; /* the payer of chunks that no version uses */
+    struct loaded_key output;  /* the payer of rollouts' records and of notes */
     bool names_sharers;        /* the plan gets items of ERASURE_SHARED */
 };
 
 void erasure_list_release(struct erasure_list *list);
 
-/* Adds a version of key, if it is superseded and has content. payer is the file to which its bytes
- * count: key itself, or the original of a pin's copy. */
+/* Adds a version of key and its chunks, if the version is superseded and has content. payer is key
+ * itself, or for a pin's copy the key that was copied. */
 enum err_code erasure_list_add_version(struct erasure_list *list, const struct loaded_key *key,
                                        struct life_version *version,
                                        struct loaded_key *payer) MUST_USE;
-/* Adds a version of a rollout's record, or of the note, which has the output of a command. */
+/* Adds a version that contains the output of a command. key is a rollout's record, or the note. */
 void erasure_list_add_output(struct erasure_list *list, const struct loaded_key *key,
                              struct life_version *version);
-/* Adds all deleted pieces that no version with content uses. */
+/* Adds all deleted chunks that no version with content uses. */
 enum err_code erasure_list_add_all_unused(struct erasure_list *list) MUST_USE;
-/* Adds what released pins have of the keys in list->intervals, which are equal or apart. */
+/* Adds the copies that released pins have left of the keys in list->intervals. Any two of these
+ * intervals must be equal or disjoint. */
 enum err_code erasure_list_add_copies(struct erasure_list *list) MUST_USE;
-/* Sets *ret, unless it is set already, if a pin has a key of interval, or had one until its release. */
+/* Sets *ret to true if an existing or released pin has a copy of a key in interval. Does nothing if
+ * *ret is true already. */
 enum err_code erasure_list_find_copy(struct erasure_list *list, struct key_interval interval,
                                      bool *ret) MUST_USE;
-/* Adds an item about content that stays. It copies the keys. */
+/* Adds a remark. Copies key and other. */
 void erasure_list_remark(struct erasure_list *list, enum erasure_kind kind, struct bytes key,
                          struct bytes other);
 
-/* Makes the plan, in the source's arena. Its items have the remarks first, then the most bytes. A
- * last ERASURE_FILE without a key stands for those that do not fit. ret_more: so do not all
- * versions. */
+/* Makes the plan, in the source's arena. The remarks come first among its items; the others follow
+ * by the bytes that they free, largest first. If not all items fit into a response, a last
+ * ERASURE_FILE without a key has the totals of the rest. *ret_more is true if not all versions
+ * fit. */
 enum err_code erasure_list_finish(struct erasure_list *list, struct erasure_plan *ret,
                                   bool *ret_more) MUST_USE;
 

@@ -49,7 +49,9 @@ static enum err_code add_records(struct search *search, struct key_cursor *curso
 
 /* ---- notes ---- */
 
-/* The entry needs no revision that has superseded a note, so any will do as its end. */
+/* Adds the note of revision, if it contains output. The store cuts a note whatever the revision of
+ * the erasure is (mvcc/store/erase.c). So ended need not be the revision that has superseded the
+ * note: it only must not be 0, which means current. */
 static enum err_code add_note(struct search *search, kv_rev revision)
 {
     static const struct loaded_key key = {
@@ -74,8 +76,8 @@ static enum err_code add_note(struct search *search, kv_rev revision)
     return code;
 }
 
-/* Of the compacted revisions, only one can still have its note. Seeking the others would pass all
- * deleted rows each time. */
+/* At or below the floor, only the newest note is left, so earlier revisions are skipped. A seek for
+ * each of their notes would step over all the rows that compaction has deleted. */
 static enum err_code add_notes(struct search *search)
 {
     kv_rev *revisions = (void *)search->revisions->data;

@@ -5,8 +5,9 @@
 
 #include "mvcc/history/erasure_list.h"
 
-/* Adds to list what is in the records of the folders that is_wanted accepts, in the notes of their
- * rollbacks, and in the notes of revisions. That is an array of kv_rev, which it changes. */
+/* Adds to list the versions that contain such output. It searches the rollout records of the
+ * folders that is_wanted accepts, the notes of the rollbacks in these records, and the notes of
+ * revisions. revisions is an array of kv_rev, which this function extends and sorts. */
 enum err_code erasure_output_add(struct erasure_list *list, struct buf *revisions,
                                  bool (*is_wanted)(void *context,
                                                    const struct history_scope *folder),

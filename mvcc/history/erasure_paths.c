@@ -61,7 +61,7 @@ enum err_code erasure_paths_load(const struct history_source *source,
     return code;
 }
 
-/* Sets *ret if a key of interval has a version that the floor has not superseded. */
+/* Sets *ret if a key in interval exists, or was deleted after the floor. */
 static enum err_code find_version(struct lives *lives, struct key_interval interval, bool *ret)
 {
     struct key_cursor cursor = {.lives = lives};

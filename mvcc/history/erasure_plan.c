@@ -1,6 +1,7 @@
-/* Each life that is taken goes into a queue. Expanding it follows the file across both ends of that
- * life, which may take further ones. The records of folders have lives too, so that the files which
- * were deleted under a folder's earlier name are found. */
+/* Each life that is taken goes into a queue. Expanding a life lists its versions, and looks up
+ * where the file came from and where it went, which may take further lives. The records of folders
+ * have lives too. So the search follows the rename of a folder, and finds the files that were
+ * deleted under the folder's earlier name. */
 #include "mvcc/history/erasure_plan.h"
 
 #include "mvcc/history/erasure_list.h"
@@ -23,14 +24,14 @@ struct search {
     struct history_source source; /* its arena is cleared for each life */
     struct arena *arena;          /* lasts for the search */
     struct erasure_paths paths;
-    struct buf originals; /* of struct original: their copies are still to be taken */
-    struct buf revisions; /* of kv_rev: those that have changed their files */
-    struct buf doubted;   /* of struct key_life *: their earlier names are still to be found */
+    struct buf originals; /* of struct original: files whose copies are still to be taken */
+    struct buf revisions; /* of kv_rev: changes of the files, whose notes may contain output */
+    struct buf doubted;   /* of struct key_life *: lives for follow_doubted */
     struct buf remarks;   /* of struct remark */
-    struct buf pins;      /* of struct bytes: how the found copies of existing pins begin */
+    struct buf pins;      /* of struct bytes: key prefixes of the existing pins with the text */
 };
 
-/* A remark that holds unless the search takes life later on. */
+/* A remark about life for the plan. It is dropped if the search takes that life later on. */
 struct remark {
     enum erasure_kind kind;
     struct bytes key, other;
@@ -63,13 +64,14 @@ static bool has_version_up_to(const struct key_life *life, kv_rev revision)
     return false;
 }
 
-/* The keys of remark last for the search. */
+/* The keys of remark are not copied, so they must stay valid until the search ends. */
 static void add_remark(struct search *search, struct remark remark)
 {
     buf_append(&search->remarks, bytes_of(&remark, sizeof remark));
 }
 
-/* Names a deleted file that only may belong to the paths. */
+/* Adds a remark about a deleted file that may or may not be related to the paths, and so is not
+ * erased. */
 static void remark_on_similar(struct search *search, const struct key_life *life)
 {
     if (!is_in_paths(search, life->key->key) && has_old_version(life))
@@ -86,10 +88,12 @@ static void list_remarks(struct search *search)
 
 /* ---- the hard links that a file has lost ----
  *
- * Each loss has changed the records of all its names. A revision is read once, however many files
- * have lost a link in it. */
+ * When a hard link is removed, the link count changes in the records of all names of the file. So
+ * the versions of one name's record show the revisions in which other names were removed. The
+ * changes of such a revision are read only once, however many files have lost a link in it. */
 
-/* One file in one revision. That of the file 0 stands for the revision itself. */
+/* What the search knows about one file in one revision. The mark with file_id 0 is about the
+ * revision as a whole. */
 struct mark {
     struct hash_link link;
     kv_rev revision;
@@ -156,8 +160,9 @@ static enum err_code read_revision(struct search *search, kv_rev revision)
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-/* Finds out whether revision has left the file of life with fewer names than count. If it has ended
- * life, only the loss of all names counts. */
+/* Finds out whether revision has left the file of life with fewer than count names. If revision has
+ * ended life itself, the link count cannot be read under this name; then *ret is true only if the
+ * file has no name left. */
 static enum err_code test_loss(const struct history_source *source, const struct key_life *life,
                                kv_rev revision, uint64_t count, bool *ret)
 {
@@ -174,7 +179,8 @@ static enum err_code test_loss(const struct history_source *source, const struct
     return code;
 }
 
-/* *file_id is 0 until the file has been seen with links. */
+/* If revision has removed hard links of the file of life, takes the lives of the removed names.
+ * *file_id caches the file's id between calls, and is 0 until the file has been seen with links. */
 static enum err_code take_lost_at(struct search *search, const struct key_life *life,
                                   kv_rev revision, uint64_t *file_id)
 {
@@ -192,7 +198,9 @@ static enum err_code take_lost_at(struct search *search, const struct key_life *
     if (mark->is_done ||
         (code = test_loss(&search->source, life, revision, before.state.meta.links, &is_loss)))
         return code;
-    mark->is_done = is_loss || revision <= life->last; /* a name that stays may know more */
+    /* If revision has removed this name, test_loss may have missed a loss. The mark then stays
+     * open, so that a remaining name can compare the link counts. */
+    mark->is_done = is_loss || revision <= life->last;
     if (!is_loss || (code = read_revision(search, revision)))
         return code;
     for (const struct ended *ended = mark->ended; ended; ended = ended->next)
@@ -219,7 +227,8 @@ static enum err_code take_lost_links(struct search *search, const struct key_lif
 
 /* ---- renames that came through a publish ---- */
 
-/* Finds the file of life among those of revision, which has begun or ended it. *ret may be NULL. */
+/* revision has begun or ended life. If it is a publish, finds the file of life among the files that
+ * it has created or deleted. *ret is NULL if there is no such entry. */
 static enum err_code find_published(struct search *search, const struct key_life *life,
                                     kv_rev revision, struct published_file **ret)
 {
@@ -243,7 +252,9 @@ static enum err_code load_life(struct search *search, struct bytes key, kv_rev r
     return code;
 }
 
-/* Makes the hosts and pins of a key outside the paths count. */
+/* Records key, which is outside the paths, as another name of an erased file. Pins are then
+ * searched for its copies, and the plan gets an item for it, so that the command also cleans the
+ * hosts that receive this key. */
 static void note_earlier_name(struct search *search, struct loaded_key *key)
 {
     struct key_interval keys = key_interval_of(search->arena, key->key);
@@ -251,8 +262,18 @@ static void note_earlier_name(struct search *search, struct loaded_key *key)
     key->is_earlier_name = true;
 }
 
-/* An ended life that only may precede a taken one is never taken. It is named, unless it is erased
- * already: a repeated erasure then still looks for its copies in pins. life may be NULL. */
+/* Handles a deleted life that may or may not be an earlier name of a taken file. Such a life is
+ * never taken. If it still has content, it gets a remark. Otherwise it counts as an earlier name,
+ * because of this case:
+ *
+ *   1. A publish renames draft to conf, and an erasure of conf also erases draft. It reports a pin
+ *      that still has draft.
+ *   2. The user deletes the pin, and repeats the erasure.
+ *   3. The content is erased now, so it no longer proves the rename (published_moves.h). But the
+ *      pin's copy of draft must still be found.
+ *
+ * life may be NULL.
+ */
 static void doubt(struct search *search, struct key_life *life)
 {
     if (!life || life->is_doubted || life_is_current(life) || is_in_paths(search, life->key->key))
@@ -266,7 +287,9 @@ static void doubt(struct search *search, struct key_life *life)
     buf_append(&search->doubted, bytes_of((const void *)&life, sizeof(struct key_life *)));
 }
 
-/* *ret is the certain earlier name of life, or stays empty. */
+/* If a publish has certainly renamed another file to the key of life, sets *ret to the old name.
+ * Otherwise leaves *ret unchanged, and calls doubt for each file that the publish has deleted and
+ * that may have had the same content. */
 static enum err_code find_published_name(struct search *search, const struct key_life *life,
                                          struct bytes *ret)
 {
@@ -324,9 +347,10 @@ static enum err_code find_successor(struct search *search, const struct key_life
     return successor_find(&search->source, &lookup, ret);
 }
 
-/* Finds the life in which the file of life has ended up. *ret is NULL if that is in the paths, or if
- * the file was deleted here. It is also NULL if the file was only moved aside; that life is then
- * taken. */
+/* Follows the renames of the file of life, and finds the life outside the paths in which it has
+ * ended up. *ret is NULL if the file has ended up in the paths, or was deleted without a rename.
+ * *ret is also NULL if the file was only moved aside and then deleted, as in conf -> conf~; the
+ * life of conf~ is then taken. */
 static enum err_code find_destination(struct search *search, const struct key_life *life,
                                       struct key_life **ret)
 {
@@ -369,8 +393,8 @@ static enum err_code take_unless_moved(struct search *search, struct key_life *l
     return code;
 }
 
-/* Takes the deleted lives of key that began up to the revision until, unless they have moved
- * elsewhere: a temporary name may serve several files. */
+/* Takes the deleted lives of key that began at or before the revision until. Skips those that were
+ * moved elsewhere, because one temporary name may serve for the saves of several files. */
 static enum err_code take_deleted(struct search *search, struct loaded_key *key, kv_rev until)
 {
     enum err_code code = ERR_OK;
@@ -380,7 +404,8 @@ static enum err_code take_deleted(struct search *search, struct loaded_key *key,
     return code;
 }
 
-/* Takes the lives in interval: all of them without until, and otherwise as take_deleted. */
+/* Takes the lives of the keys in interval: all if until is 0, and otherwise those that take_deleted
+ * chooses. */
 static enum err_code take_interval(struct search *search, struct key_interval interval,
                                    kv_rev until)
 {
@@ -506,7 +531,8 @@ static enum err_code take_predecessor(struct search *search, const struct key_li
     return take_deleted(search, key, until);
 }
 
-/* Remarks on the names outside the paths under which a current file has old versions. */
+/* life is current. Adds a remark for each of its hard links that is outside the paths and has old
+ * versions. */
 static enum err_code remark_on_links(struct search *search, const struct key_life *life)
 {
     const struct history_source *source = &search->source;
@@ -528,7 +554,10 @@ static enum err_code remark_on_links(struct search *search, const struct key_lif
     return code;
 }
 
-/* A destination has the content in the version with which it arrived, and a link in all up to then. */
+/* Adds a remark if the file of life has been moved or linked out of the paths, and its content is
+ * still stored there. After a rename, the content is in the first version of the destination. If
+ * the destination is a hard link that existed already, it is in all versions up to the end of
+ * life. */
 static enum err_code remark_if_outside(struct search *search, const struct key_life *life)
 {
     struct key_life *moved;
@@ -538,7 +567,8 @@ static enum err_code remark_if_outside(struct search *search, const struct key_l
     if (code || !moved ||
         !has_version_up_to(moved, moved->first > life->last ? moved->first : life->last + 1))
         return code;
-    /* If an editor has moved the file aside there, its content lives on under the name that it had. */
+    /* The file may have been moved to other, which an editor has later moved aside to other~ and
+     * saved anew. The content then lives on in other, so the remark names other and not other~. */
     struct kv_name replaced = {0};
     struct key_life *saved = NULL;
     if (!life_is_current(moved) && !(code = find_successor(search, moved, &replaced)) &&
@@ -622,8 +652,9 @@ static void note_pin(struct search *search, struct bytes copy)
         buf_append(&search->pins, bytes_of(&space, sizeof space));
 }
 
-/* A file that was changed after the revision searched counts as current: a busy log has the text in
- * versions that the search has not seen. */
+/* searched is the newest revision that the search has seen. A version that was superseded only
+ * after that revision still gets the remark ERASURE_CURRENT: a file that changes often, such as a
+ * log, has the text in newer versions that the search has not seen. */
 static enum err_code take_found_version(struct search *search, const struct erasure_version *found,
                                         kv_rev searched)
 {
@@ -674,8 +705,9 @@ static bool overlaps_paths(void *context, const struct history_scope *folder)
     return erasure_paths_overlap(context, folder);
 }
 
-/* Finds out whether pin has other content for key than the current one. It does not count if an
- * earlier name, such as "upload.tmp", was that of another file when the pin was made. */
+/* Finds out whether the copy of key in pin differs from the current content of key. Ignores the
+ * copy if key is an earlier name, such as "upload.tmp", that belonged to an unrelated file when the
+ * pin was made. */
 static enum err_code compare_copy(struct search *search, const struct history_pin *pin,
                                   struct bytes key, bool *ret)
 {
@@ -692,7 +724,8 @@ static enum err_code compare_copy(struct search *search, const struct history_pi
         code = tree_side_at(source, key, source->newest, false, &current);
     if (!code)
         code = compare_sides(source, key, &pinned, key, &current, &aspects);
-    /* Other pieces may have bytes that were overwritten before the pin was made. */
+    /* Even with equal content, the pin may use other chunks than the current file. These may still
+     * hold bytes that were overwritten before the pin was made. */
     bool has_other_pieces = !code && pinned.value.list_size &&
                             revision_compare(pinned.value.place, current.value.place);
     *ret = has_other_pieces ||

@@ -1,5 +1,5 @@
-/* A bookmark has the last row that was searched: the size of its key (varint), the key, and its main
- * and sub revision (varints). The entries of the memo follow, as le64. */
+/* A bookmark has the last row that was searched: the size of its key (varint), the key, and its
+ * main and sub revision (varints). The entries of the memo follow, as le64. */
 #include "mvcc/history/erasure_search.h"
 
 #include <stdlib.h>
@@ -12,11 +12,14 @@
 #include "proto/base/mem.h"
 #include "proto/erasure.h"
 
-#define PAGE_BYTES (64 * MIB) /* a page ends when it has read so much, or the rows of its limit */
-#define ROW_BYTES 512         /* what a row counts beside its content */
+/* A page ends after this much work. If the query has a limit, the page ends after limit * ROW_BYTES
+ * instead. */
+#define PAGE_BYTES (64 * MIB)
+#define ROW_BYTES 512 /* the work that a row counts as, in addition to its content */
 #define MEMO_SLOTS ((size_t)1 << 17)
-#define MEMO_ENTRIES_MAX (MEMO_SLOTS / 4 * 3) /* a request takes so many, beside the paths */
-#define KEPT_PIECES 4                         /* enough for the two sides of a junction */
+#define MEMO_ENTRIES_MAX (MEMO_SLOTS / 4 * 3) /* so many fit into a request, beside the paths */
+/* Cached chunks: enough for both sides of a boundary between extents. */
+#define KEPT_PIECES 4
 
 struct search {
     const struct history_source *source;
@@ -24,10 +27,11 @@ struct search {
     struct bytes text;
     kv_rev since;
     uint64_t page_bytes;
-    uint64_t work, searched; /* bytes: all that count for the page, and those of content */
+    uint64_t work, searched; /* in bytes: the work towards page_bytes; the content searched */
 
-    /* An open hash table. Each entry is the hash of something that was searched, with its lowest bit
-     * set if that has the text. */
+    /* The memo: a hash table with open addressing, which saves searching shared data twice. Each
+     * entry is the hash that identifies a value or some extents that were searched. Its lowest bit
+     * is set if the text was found there. */
     uint64_t *memo;
     size_t memo_count;
 
@@ -53,7 +57,7 @@ static bool has_text(struct search *search, struct bytes data)
 
 /* ---- the memo ---- */
 
-/* Returns the slot that has the entry of hash, or else the empty one in which it belongs. */
+/* Returns the slot with the entry for hash, or else the empty slot in which that entry belongs. */
 static uint64_t *memo_slot(const struct search *search, uint64_t hash)
 {
     size_t at = (hash >> 2) % MEMO_SLOTS;
@@ -79,9 +83,9 @@ static void memo_add(struct search *search, uint64_t hash, bool is_found)
     *memo_slot(search, hash) = (hash & ~UINT64_C(3)) | 2 | is_found;
 }
 
-/* ---- values in pieces ---- */
+/* ---- values in chunks ---- */
 
-/* *ret lasts until KEPT_PIECES others were read. COMPACTED: the piece is erased. */
+/* *ret is valid until KEPT_PIECES other chunks have been read. COMPACTED: the chunk is erased. */
 static enum err_code read_piece(struct search *search, kv_rev revision, uint64_t id,
                                 struct bytes *ret)
 {
@@ -104,8 +108,9 @@ static enum err_code read_piece(struct search *search, kv_rev revision, uint64_t
     return ERR_OK;
 }
 
-/* Searches the bytes of some extents, joined. One extent of size 0 stands for its whole piece. If a
- * piece is erased, nothing is found or remembered: a restore may have stored it again. */
+/* Searches the concatenated bytes of some extents. A single extent of size 0 stands for its whole
+ * chunk. If a chunk is erased, the text is not found, but this result stays out of the memo: a
+ * restore may have stored the same chunk again, so that it is readable at another revision. */
 static enum err_code search_joined(struct search *search, kv_rev revision,
                                    const struct piece_extent *extents, size_t count, bool *ret)
 {
@@ -138,7 +143,8 @@ static void add_to_window(struct search *search, struct piece_extent extent)
     buf_append(&search->window, bytes_of(&extent, sizeof extent));
 }
 
-/* Searches for a text that begins with the extent first, or in the one before it and ends later. */
+/* Searches across the boundary before the extent with the index first. This finds a text that
+ * begins exactly at the boundary, or begins in the previous extent and crosses the boundary. */
 static enum err_code search_junction(struct search *search, kv_rev revision, size_t first,
                                      bool *ret)
 {
@@ -161,7 +167,7 @@ static enum err_code search_junction(struct search *search, kv_rev revision, siz
                          search->window.size / sizeof *extents, ret);
 }
 
-/* With only_content, the bytes of a piece that the version does not use are left out. */
+/* With only_content, the bytes of a chunk that the version does not use are left out. */
 static enum err_code search_pieces(struct search *search, const struct head *head,
                                    bool only_content, bool *ret)
 {
@@ -233,7 +239,7 @@ static enum err_code search_version(struct search *search, struct bytes key,
 
 /* ---- the keys ---- */
 
-/* Finds the first user's key in the paths from key on. Returns false if there is none. */
+/* Finds the first key at or after key that is in the paths. Returns false if there is none. */
 static bool find_in_paths(const struct erasure_paths *paths, struct bytes key, struct bytes *ret)
 {
     size_t low = 0, high = paths->interval_count;
@@ -251,7 +257,8 @@ static bool find_in_paths(const struct erasure_paths *paths, struct bytes key, s
     return true;
 }
 
-/* The same among all stored keys, where the copies of pins count too. */
+/* As find_in_paths, but among all stored keys: the copies that pins have of keys in the paths are
+ * wanted too. */
 static bool find_wanted(struct search *search, struct bytes key, struct bytes *ret)
 {
     struct bytes pins = BYTES_LITERAL(PIN_DATA_PREFIX), next;
@@ -291,7 +298,7 @@ static void walk_seek_key(struct walk *walk, struct bytes key)
     walk_seek(walk, key, (struct revision){KV_PIN_BASE - 1, REVISION_SUB_MAX});
 }
 
-/* Searches the row on which the walk stands, and moves on. */
+/* Searches the row at the position of walk, and moves on. */
 static enum err_code take_row(struct search *search, struct walk *walk, bool *ret_has_ended)
 {
     const struct history_source *source = search->source;
@@ -359,7 +366,8 @@ static void bookmark_encode(const struct search *search, const struct walk *walk
             buf_append_le64(ret, search->memo[i]);
 }
 
-/* A page ends only after a row of a wanted key, so that the next one gets further. */
+/* A page ends only after a row of a wanted key, because only these rows advance the bookmark. So
+ * each page makes progress. */
 static enum err_code search_page(struct search *search, struct bytes bookmark,
                                  struct buf *ret_bookmark)
 {

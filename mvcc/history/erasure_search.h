@@ -1,11 +1,14 @@
-/* HISTORY_ERASE_SEARCH: finds the versions that have a text, in the history and in the copies of pins.
+/* HISTORY_ERASE_SEARCH: finds the versions that contain a text, in the history and in the copies of
+ * pins.
  *
- * A version has the text if its content does, or if one of its pieces does. So the overwritten bytes
- * of a large file count, because only the erasure of the whole piece removes them from the disk.
+ * A version matches if the text is in its content, or anywhere in one of its chunks. When a part of
+ * a large file is overwritten, the old bytes stay in their chunk as long as the file uses the rest
+ * of it. These bytes count, because only erasing the whole chunk removes them from the disk.
  *
- * A query reads one page, which ends after a version. Its memory is bounded by the longest list of
- * pieces, and the member keeps nothing between pages. Versions share values and pieces, so the
- * bookmark has the results for those that were searched, as far as they fit.
+ * A query searches one page, which ends after a version, and returns a bookmark for the next query.
+ * Its memory is bounded by the longest list of chunks, and the member keeps nothing between pages.
+ * Versions share values and chunks. To avoid searching these again, the bookmark also carries the
+ * results so far, as many as fit.
  */
 #ifndef MVCC_HISTORY_ERASURE_SEARCH_H
 #define MVCC_HISTORY_ERASURE_SEARCH_H

@@ -112,8 +112,9 @@ struct bytes life_name(const struct key_life *life, enum kv_life *ret_kind)
     return is_folder ? bytes_skip(key, prefix.size) : key;
 }
 
-/* A large revision without a note is a deletion by an etcd client or of a lease. Searching it for
- * each of its keys would take quadratic time. */
+/* Sets *ret to false if revision cannot contain a rename. A revision with more than TXN_OPS_MAX
+ * changes and no note is a deletion by an etcd client, or the end of a lease. Searching all its
+ * changes for the new name of each deleted key would take quadratic time. */
 static enum err_code may_rename(const struct history_source *source, kv_rev revision, bool *ret)
 {
     struct history_point point = {.revision = revision};
@@ -218,7 +219,8 @@ bool key_cursor_is_before(const struct key_cursor *cursor, struct bytes end)
     return cursor->key.size && (!end.size || bytes_compare(buf_bytes(&cursor->key), end) < 0);
 }
 
-/* Copies the versions, and the lives that count them, both newest first, into the arena. */
+/* Copies the lives in found and their versions into the arena. Both arrive newest first, and each
+ * life has only the count of its versions so far. key->lives gets the reverse order. */
 static void store_lives(struct lives *lives, struct loaded_key *key, struct bytes found,
                         struct bytes versions)
 {
@@ -236,8 +238,8 @@ static void store_lives(struct lives *lives, struct loaded_key *key, struct byte
     }
 }
 
-/* A version that the floor has superseded is left out: it is there only until this member has
- * walked that compaction. */
+/* Skips versions that were superseded at or before the floor. They are compacted, and their rows
+ * exist only until this member gets round to deleting them. */
 static enum err_code read_versions(struct key_cursor *cursor, struct loaded_key *key)
 {
     const struct history_source *source = cursor->lives->source;

@@ -18,7 +18,9 @@ bool named_copy_is_certain(struct bytes key)
            temp_name_is_backup(name);
 }
 
-/* The swap or temporary file of a hidden file gets no second dot. ".env.production" is neither. */
+/* Returns true if name is that of a copy of file. The swap or temporary file of a hidden file gets
+ * no second dot: ".env" has ".env.swp" and ".env.XXXXXX". ".env.production" has neither form, and
+ * so is no copy of ".env". */
 static bool is_named_after(struct bytes name, struct bytes file)
 {
     struct bytes original = temp_name_original(name);
@@ -49,12 +51,17 @@ static enum err_code visit_prefix(const struct search *search, struct key_cursor
     return code;
 }
 
-/* A seek passes all rows that a compaction has just deleted there, such as the temporary names of a
- * whole folder. So one cursor serves the sorted names, until it may have passed a copy of the next. */
+/* Visits the copies whose names begin with before, the name of an original, and after.
+ *
+ * A seek has to step over all adjacent rows that a compaction has just deleted, such as the
+ * temporary names of a whole folder. One seek for each original would step over the same rows again
+ * and again. So the sorted originals share one cursor, which seeks only if it is before the next
+ * prefix, or may have passed a key with that prefix.
+ */
 static enum err_code visit_form(const struct search *search, const char *before, const char *after)
 {
     struct key_cursor cursor = {.lives = search->lives};
-    struct buf prefix = {0}, empty_from = {0}; /* no key is between that and the cursor */
+    struct buf prefix = {0}, empty_from = {0}; /* no key lies between empty_from and the cursor */
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < search->count && !code; i++) {
         struct kv_lookup file = kv_lookup_of(search->originals[i].key);
@@ -85,7 +92,9 @@ static int by_key(const void *left, const void *right)
                          ((const struct original *)right)->key);
 }
 
-/* Every name that temp_name_original reduces to another one begins in one of these ways. */
+/* forms has the texts before and after the original's name with which a copy's name can begin:
+ * "NAME~", "NAME.", "NAME-", ".NAME." and "#NAME#". They cover all names that temp_name_original
+ * recognizes. */
 enum err_code named_copies_visit(struct lives *lives, struct original *originals, size_t count,
                                  struct copy_visitor visitor)
 {

@@ -5,7 +5,8 @@
 
 #include "mvcc/history/lives.h"
 
-/* A name whose copies count up to a revision. */
+/* A file whose copies are wanted. until is passed to the visitor, which ignores copies that were
+ * created after that revision. */
 struct original {
     struct bytes key; /* its last component is not empty */
     kv_rev until;
@@ -16,10 +17,12 @@ struct copy_visitor {
     void *context;
 };
 
-/* Loads each copy into lives, and visits it, until that fails. It reorders originals. */
+/* Loads each copy into lives, and calls the visitor for it. Stops at the first error. Reorders
+ * originals. */
 enum err_code named_copies_visit(struct lives *lives, struct original *originals, size_t count,
                                  struct copy_visitor visitor) MUST_USE;
-/* Returns true if only a copy can have the name of key: ".app.yaml" may be no copy of "app". */
+/* Returns true if the name of key is certainly that of a copy, as "app.bak" and ".app.swp" are.
+ * ".app.yaml" has the form of a temporary file of "app", but may be an unrelated file. */
 bool named_copy_is_certain(struct bytes key);
 
 #endif

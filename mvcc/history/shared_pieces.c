@@ -11,7 +11,7 @@
 #include "proto/piece_edit.h"
 #include "proto/revision_set.h"
 
-#define NEAR_REVISIONS 16 /* reading so many costs about as much as a seek */
+#define NEAR_REVISIONS 16 /* reading this many revisions costs about as much as a seek */
 
 struct deleted_piece {
     uint64_t id;
@@ -27,15 +27,15 @@ struct search {
     struct lives *lives;
     struct deleted_piece *pieces; /* by id */
     size_t count;
-    kv_rev first, last;   /* the revisions at which any of them exists */
+    kv_rev first, last;   /* the first and last revision at which any of the chunks exists */
     struct buf deletions; /* of kv_rev */
     struct hash_table seen;
     struct buf keys; /* of struct bytes: those in seen */
     struct arena arena, scratch;
 
     /* Of the current key: */
-    struct buf heads;      /* of struct head: its versions that may use them, newest first */
-    uint64_t settled_base; /* the last one, if is_settled */
+    struct buf heads;      /* of struct head: versions that may use the chunks, newest first */
+    uint64_t settled_base; /* the id of the last base that was read, if is_settled; else 0 */
     bool is_copy, is_user;
 };
 
@@ -74,7 +74,8 @@ static void spare_extents(struct search *search, struct bytes extents, bool is_p
         spare_piece(search, extent.id, revision);
 }
 
-/* Returns true if no version from revision on can spare another piece of base. */
+/* Returns true if versions from revision on can spare no further chunk of the list base: each life
+ * of these chunks is spared already, or has ended before revision. */
 static bool is_settled(const struct search *search, struct bytes base, kv_rev revision)
 {
     struct piece_cursor cursor = {.list = cursor_of(base)};
@@ -88,8 +89,10 @@ static bool is_settled(const struct search *search, struct bytes base, kv_rev re
     return true;
 }
 
-/* Takes the exact list, so that what a patch has overwritten is not spared. As a rule, only the first
- * patch of a base needs that: a database has many versions with long lists. */
+/* Spares the chunks that the version of head uses. A patched list is applied to its base first, so
+ * that a chunk of the base is not spared if the patch has replaced it. This is slow for a database,
+ * which has many versions with long lists. So once a base is settled, as a rule after its first
+ * patch, only the patches are read. */
 static enum err_code spare_version(struct search *search, const struct head *head)
 {
     const struct history_source *source = search->lives->source;
@@ -148,7 +151,8 @@ static enum err_code add_changed_keys(struct search *search, kv_rev first, kv_re
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-/* Reads the revisions from first to last, and those that have deleted a piece. */
+/* Adds the keys that have changed in the revisions first to last, or in a revision that has deleted
+ * one of the chunks. */
 static enum err_code add_last_users(struct search *search, kv_rev first, kv_rev last)
 {
     kv_rev *deletions = (void *)search->deletions.data;
@@ -176,8 +180,9 @@ static enum err_code find_keys(struct search *search)
     return code ? code : add_last_users(search, first, start > last ? last : start - 1);
 }
 
-/* Returns true if the version of head, which the revision ended has superseded, stays readable and
- * is of the right age. */
+/* Returns true if the version of head may use one of the chunks, and stays readable after the
+ * erasure. ended is the revision that has superseded the version. It is 0 for a current version,
+ * which uses no deleted chunk. */
 static bool may_use(const struct search *search, struct bytes key, const struct head *head,
                     kv_rev ended)
 {
@@ -210,7 +215,7 @@ static enum err_code spare_key(struct search *search, struct key_cursor *cursor,
     return code;
 }
 
-/* In the order of the keys, most need no seek. */
+/* Sorts the keys, so that the cursor reaches most of them without a seek. */
 static enum err_code spare_keys(struct search *search, struct buf *ret_users)
 {
     struct key_cursor cursor = {.lives = search->lives};
@@ -232,7 +237,8 @@ static enum err_code spare_keys(struct search *search, struct buf *ret_users)
 
 /* ---- the whole ---- */
 
-/* A piece that still had its lease at the end was never used. */
+/* Skips the lives of the chunk that are erased already, or still had their lease when they were
+ * deleted. The first file that uses a chunk removes the lease, so no file has used the latter. */
 static void add_piece(struct search *search, struct loaded_key *piece)
 {
     bool has_content = false;

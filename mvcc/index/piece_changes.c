@@ -27,7 +27,8 @@ void piece_changes_put(struct batch *batch, kv_rev revision, struct bytes key)
     batch_put(batch, row_of(batch_scratch(batch), revision, key), BYTES_EMPTY);
 }
 
-/* It looks first, because the backend keeps even the deletion of a row that does not exist. */
+/* Reads the row before deleting it, because the backend stores a deletion marker even for a row
+ * that does not exist. */
 enum err_code piece_changes_forget(struct batch *batch, kv_rev revision, struct bytes key,
                                    const struct head *head, struct err *err)
 {

@@ -41,8 +41,8 @@ kv_rev store_content_floor(struct store *store)
     return erased > floor ? erased : floor;
 }
 
-/* Readers look at the floor after they have taken their snapshot, so it rises before the batch is
- * written. */
+/* The erased floor in memory rises before the batch is written. A reader takes its snapshot first
+ * and reads the floor afterwards, so it never sees erased versions together with the old floor. */
 static void raise_floor(struct store *store, kv_rev revision)
 {
     if (revision <= store->erased_floor)
@@ -51,8 +51,10 @@ static void raise_floor(struct store *store, kv_rev revision)
     put_le64(batch_put_place(store->batch, BYTES_LITERAL(META_ERASED), 8), (uint64_t)revision);
 }
 
-/* Released pins leave copies of files. The records of rollouts have the output of commands, which
- * often quotes a file. Attributes, notes and settings stay, because old revisions are read by them. */
+/* Returns true if versions of key may be erased: those of users' keys, of their copies that
+ * released pins leave behind, of chunks, and of the records of rollouts. These records contain the
+ * output of commands, which often quotes a file. Attributes, notes and settings stay, because they
+ * are needed to read old revisions. */
 static bool holds_content(struct bytes key)
 {
     struct bytes copied = pin_copied_key(key);
@@ -88,7 +90,7 @@ static void credit(struct txn *txn, uint64_t bytes)
     txn->store->erased_bytes += bytes;
 }
 
-/* Returns NOT_FOUND if it leaves the version as it is, and so does cut_note. */
+/* Returns NOT_FOUND if the version is left unchanged. */
 static enum err_code erase_version(struct txn *txn, const struct erasure_version *version,
                                    kv_rev revision, struct arena *arena, struct err *err)
 {
@@ -107,7 +109,9 @@ static enum err_code erase_version(struct txn *txn, const struct erasure_version
     return ERR_OK;
 }
 
-/* No other version has the value row of a note, and only the newest note has its head elsewhere. */
+/* Removes the output of commands from an old version of the note. Returns NOT_FOUND if the version
+ * is left unchanged. Rewriting the version in place is safe: a note shares its value row with no
+ * other version, and only the newest note, which is skipped, has a copy of its head in column h. */
 static enum err_code cut_note(struct txn *txn, const struct erasure_version *version,
                               struct arena *arena, struct err *err)
 {

@@ -1,14 +1,15 @@
-/* The store's part of a scrub (kv_compact.scrub): which one was requested last, and which one these
- * tables have completed. cluster/member/history/scrubber.h describes the work.
+/* The store's part of a scrub (kv_compact.scrub): records the last scrub that was requested, and
+ * the last that was completed on these tables. cluster/member/history/scrubber.h has the steps.
  *
  * A scrub is named by the index of its entry. A later scrub includes all earlier ones.
  *
  * Invariants
  *   - The request is replicated state. So it reaches every member: by the log, by a state transfer
  *     or in a backup.
- *   - The completion is one member's own row. It travels with a copy of the tables, and then proves
- *     that they are clean. It says nothing about the other files of the receiver, so it names the
- *     data folder that wrote it.
+ *   - The completion is not replicated: each member writes its own row. A state transfer copies
+ *     that row with the tables, and it then proves that the tables are clean. But the receiver's
+ *     other files, such as its log, may still have old data. So the row names the data folder that
+ *     wrote it (member_id and generation), and the receiver can tell that it is not its own.
  */
 #ifndef MVCC_SCRUB_H
 #define MVCC_SCRUB_H
