@@ -6,8 +6,8 @@
 #include "proto/rollout.h"
 
 #define ROUNDS 3 /* the leader may write a record meanwhile */
-/* A client cannot overwrite the newest note, but only cause a newer one. A change of this key gets
- * a note, and concerns no file, pin or setting. */
+/* A client cannot write the note itself; it can only make a change for which the store writes a
+ * newer note. A change of this key gets a note, and affects no file, pin or setting. */
 #define NOTED_KEY KV_PIN_PREFIX "scrub"
 
 struct findings {

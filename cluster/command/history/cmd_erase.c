@@ -42,16 +42,17 @@ struct erase_command {
     const char *text_file;
     struct history_scope *scopes; /* sorted; none contains another */
     size_t scope_count;
-    struct buf paths; /* the same, as edits */
-    kv_rev needed;    /* by hosts, as of scrub_hosts_find_needed */
-    struct err need;
+    struct buf paths; /* the scopes, encoded as edits; empty if there is only one */
+    kv_rev needed;    /* the oldest revision that hosts need, or 0 (scrub_hosts_find_needed) */
+    struct err need;  /* why they need it */
     struct arena arena;
 
     /* With --containing: */
     struct buf text;
     struct buf versions, unpacked; /* as in erasure_page */
-    kv_rev searched;               /* all versions up to this revision */
-    bool has_searched_all; /* nothing was compacted, so no host has a version that it has missed */
+    kv_rev searched;               /* the search has covered all versions up to this revision */
+    /* No history was compacted, so no host can have a version that the search has not seen. */
+    bool has_searched_all;
 };
 
 static const struct option_row options[] = {
@@ -75,7 +76,7 @@ static bool has_line(const struct buf *lines, struct bytes line)
 }
 
 /* Appends a line with the target that the link at key had at revision, unless lines has it already.
- * A relative target is shown from where the user stands. */
+ * A relative target is joined to the folder of the link, so that the user can give it as a PATH. */
 static void add_target(struct invocation *invocation, struct bytes key, kv_rev revision,
                        struct buf *lines)
 {
@@ -100,7 +101,10 @@ static void add_target(struct invocation *invocation, struct bytes key, kv_rev r
     buf_release(&line);
 }
 
-/* The old versions of a link are only names. After a renewal, the leaked key is an earlier target. */
+/* Refuses a PATH that is a symbolic link, and lists its targets. The old versions of a link hold
+ * only the names of targets, so erasing them would remove no secret. Earlier targets are listed
+ * too: after the renewal of a certificate, the link points to the new private key, and the leaked
+ * one is an earlier target. */
 static int refuse_link(struct erase_command *command)
 {
     struct invocation *invocation = &command->invocation;
@@ -192,7 +196,7 @@ static enum err_code read_text_file(const char *name, struct buf *ret, struct er
 {
     const size_t size = HISTORY_TEXT_SIZE_MAX + 8;
     FILE *file = strcmp(name, "-") == 0 ? stdin : fopen(name, "re");
-    /* No message has the name, because a user may have typed the secret in its place. */
+    /* No message shows the file name, because a user may have typed the secret in its place. */
     if (!file)
         return err_set_errno(err, errno, "--containing needs a file with the text, or \"-\"");
     ret->size = fread(buf_extend(ret, size), 1, size, file);
@@ -225,8 +229,14 @@ static enum err_code read_text(struct erase_command *command, struct err *err)
     return code;
 }
 
-/* Searches the versions that the last call has not seen. What that one has found among overwritten
- * bytes becomes an ordinary find: the file was saved again, or it still has the text. */
+/* Searches the versions that the previous call has not seen. It is called for the preview, and
+ * again after scrub_prepare.
+ *
+ * The first call puts current versions that have the text only in overwritten bytes into
+ * command->unpacked, and scrub_prepare tries to save these files again. The second call treats
+ * these versions as ordinary matches: either the file was saved again, and the version is now old
+ * and can be erased, or the file still has the text, and is reported.
+ */
 static enum err_code search(struct erase_command *command, struct err *err)
 {
     struct history_query query = {.kind = HISTORY_ERASE_SEARCH,
@@ -288,7 +298,8 @@ static enum err_code send_versions(struct erase_command *command, const struct e
     return code;
 }
 
-/* Announces the files of report to the hosts, and erases the versions of its last plan. */
+/* Announces the files of report to the hosts, and erases the versions of plan, which is the last
+ * plan that was added to report. */
 static enum err_code carry_out(struct erase_command *command, struct scrub *scrub,
                                struct erase_report *report, const struct erasure_plan *plan,
                                struct err *err)
@@ -300,7 +311,9 @@ static enum err_code carry_out(struct erase_command *command, struct scrub *scru
     return code ? code : send_versions(command, plan, err);
 }
 
-/* Adds the plan of query to report. With scrub, it carries it out, and the plans that follow it. */
+/* Requests the plan for query, and adds it to report. If scrub is not NULL, also erases the
+ * versions of the plan, and repeats the query as long as there are more versions than one plan
+ * holds. */
 static enum err_code take_plan(struct erase_command *command, struct history_query query,
                                struct scrub *scrub, struct erase_report *report, struct err *err)
 {
@@ -320,7 +333,8 @@ static enum err_code take_plan(struct erase_command *command, struct history_que
     return code;
 }
 
-/* As take_plan, for the whole command. One query takes about 100,000 found versions. */
+/* As take_plan, for the whole command. The versions that a search has found are split over several
+ * queries if necessary: about 100,000 fit into one. */
 static enum err_code take_plans(struct erase_command *command, struct scrub *scrub,
                                 struct erase_report *report, struct err *err)
 {
@@ -349,7 +363,8 @@ static void warn_if_nothing_found(const struct erase_command *command)
 
 /* ---- erasing ---- */
 
-/* Returns the files that may have something to erase among their overwritten bytes. */
+/* Returns the files that scrub_prepare checks for overwritten bytes: with --containing, those that
+ * have the text in such bytes, and otherwise all paths. */
 static const struct history_scope *list_large(struct erase_command *command, struct buf *memory,
                                               size_t *ret_count)
 {
@@ -424,7 +439,8 @@ static void print_preview(struct erase_command *command, struct erase_report *re
     (void)erase_report_print_remarks(report);
 }
 
-/* Refuses before scrub_prepare has saved anything. */
+/* Checks that the erasure is possible, and asks the user. This comes before scrub_prepare, so that
+ * a refused command has saved nothing. */
 static enum err_code confirm(struct erase_command *command, struct erase_report *report,
                              struct err *err)
 {

@@ -138,13 +138,14 @@ static void print_remark(struct erase_report *report, const struct erasure_item 
             path_of(report, item->other));
 }
 
-/* These are files of their own, as a copy by cp is, which an erasure by name does not look for. */
+/* Returns true for a remark that does not affect the exit status. It names an independent file,
+ * comparable to a copy made with cp, and an erasure by name does not promise to find those. */
 static bool is_only_named(const struct erasure_item *item)
 {
     return item->kind == ERASURE_SIMILAR || item->kind == ERASURE_SHARED;
 }
 
-/* Those that decide the exit status come last. */
+/* The remarks that make the command fail are printed last. */
 bool erase_report_print_remarks(struct erase_report *report)
 {
     size_t pin_count = report->pins.size / sizeof(struct history_pin), file_count = 0;

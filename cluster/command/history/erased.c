@@ -11,7 +11,7 @@ const struct history_state *erased_version_of(const struct file_change *change)
     return version->is_erased ? version : NULL;
 }
 
-/* A rename has no aspects, and is undone by a rename. */
+/* A mere rename has no aspects. It is undone by renaming the file back, which needs no content. */
 bool erased_prevents_undo(const struct file_change *changes, size_t count)
 {
     for (size_t i = 0; i < count; i++)

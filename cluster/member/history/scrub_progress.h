@@ -1,8 +1,9 @@
 /* Tracks how far each member is with the newest scrub, for the status.
  *
- * A member reports to all others when its phase changes. It repeats that each second while its own
- * scrub is pending, and asks those members that have not reported the end of theirs. Reports are
- * not stored, so after a restart every member counts as pending until it has responded.
+ * A member is pending until it has completed the scrub. It sends a report to all others when its
+ * phase changes, and each second while it is pending. Each second, it also requests a report from
+ * the members that have not reported their completion. Reports are not stored, so after a restart
+ * every other member counts as pending until it has responded.
  *
  * A member that receives the store of a pending member is pending too.
  *
@@ -25,10 +26,10 @@ struct scrub_progress {
     const struct scrubber *scrubber;
     const struct transfer *transfer;
 
-    struct scrub_report sent;                      /* this member's last one */
+    struct scrub_report sent;                      /* this member's last report */
     struct scrub_report reports[RAFT_MEMBERS_MAX]; /* of the others */
     size_t count;
-    int64_t repeat_ns; /* 0: all are done */
+    int64_t repeat_ns; /* when reports are sent again; 0: all members are done */
 };
 
 extern const struct part_ops scrub_progress_part;

@@ -137,8 +137,8 @@ static void submit(struct scrubber *scrubber, enum worker_lane lane)
     worker_submit(scrubber->common->worker, lane, &scrubber->job);
 }
 
-/* Returns false if the token is held. It is then reserved for the next turn, or a busy applier
- * would never leave it. */
+/* Returns false if the applier's token is held. The token is then reserved for the next loop
+ * iteration, because a busy applier would otherwise take it again each time. */
 static bool submit_as_writer(struct scrubber *scrubber)
 {
     struct token *token = &scrubber->applier->token;
@@ -202,7 +202,7 @@ static void erase_log(struct scrubber *scrubber)
 static void complete(struct scrubber *scrubber)
 {
     if (raft_applied(scrubber->common->raft) < scrubber->request.index)
-        return; /* the core is still behind a store that was fetched */
+        return; /* Raft has not yet caught up with a store that came from another member */
     raftlog_forget(&scrubber->common->raftlog, scrubber->request.index);
     (void)submit_as_writer(scrubber);
 }

@@ -1,4 +1,4 @@
-/* Scrubbing: erases from this member's files what compaction has deleted (kv_compact.scrub).
+/* Scrubbing: removes compacted and erased data from this member's files (kv_compact.scrub).
  *
  * A scrub is due while the store's request is newer than this member's completion
  * (mvcc/store/scrub.h). Nothing else is stored: after a crash, a full disk or a state transfer, the
@@ -13,7 +13,8 @@
  *     LOG         end the active segment, checkpoint, and delete older segments (wal_erase_step)
  *     COMPLETE    drop old entries from memory, and store the completion
  *
- * Tables that were completed by another member are not rewritten: the scrub begins at SWEEP.
+ * If the tables came from a member that had completed the scrub, they are not rewritten: the scrub
+ * begins at SWEEP.
  *
  * Invariants
  *   - After the completion, no file of the store or the log has a value that the scrub's compaction
@@ -67,7 +68,7 @@ struct scrubber {
 
     struct worker_job job;
     bool in_flight, has_token;   /* the job runs; it holds the applier's token */
-    struct home_rewrite rewrite; /* this one and the next two belong to the job */
+    struct home_rewrite rewrite; /* rewrite, code and err belong to the job */
     enum err_code code;
     struct err err;
 };
