@@ -2,8 +2,10 @@
 
 void bypass_on_shown(const struct fs_op *op, const struct node *node, const struct image *shown)
 {
-    /* The writer's own fstat(2) is no bypass. An invisible caller cannot be identified, but any
-     * other program would have begun with a LOOKUP, or would be shown the image of its reader. */
+    /* The writer's own fstat(2) is no bypass. An invisible caller cannot be identified, so its
+     * GETATTR is taken for the writer's if it gets the saved version. Any other program is noticed
+     * anyway: a call by name begins with a LOOKUP, and the fstat(2) of a reader gets the image of
+     * that reader. */
     bool is_writer = op->request.pid == 0 && op->request.kind == KERNEL_GETATTR && !shown;
     if (op->task.is_replay || is_writer)
         return;

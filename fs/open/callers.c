@@ -52,9 +52,9 @@ struct call_wait {
     int64_t until_ms;
 };
 
-/* Guesses from the preceding requests whether a GETATTR is by name, because /proc has refused to
- * show the call. At the first refusal the kernel may still have cached names, so a missing LOOKUP
- * proves nothing and the call stays unknown. */
+/* /proc has refused to show the system call. Guesses from the preceding requests whether a GETATTR
+ * is by name: such a call begins with a LOOKUP (fs/tree/walks.h). At the first refusal the kernel
+ * may still have cached names, so a missing LOOKUP proves nothing and the call stays unknown. */
 static void infer_call(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
@@ -68,7 +68,8 @@ bool callers_is_opening(const struct fs_op *op)
 {
     CHECK(op->request.kind == KERNEL_SETATTR);
     enum proc_answer answer = op->request.pid > 0 ? intent_is_open(op->request.pid) : PROC_NO;
-    /* truncate(2) sends its SETATTR within the walk to the node. An OPEN has ended that walk. */
+    /* The SETATTR of truncate(2) follows the LOOKUP of the node, so op->walk still names that node.
+     * In open(2), the OPEN comes between the two, and has cleared op->walk. */
     if (answer == PROC_UNKNOWN)
         return fs_needs_lookups(op->task.fs) && op->walk.node != op->node->id;
     return answer == PROC_YES;
@@ -106,8 +107,9 @@ static void on_waited(struct fs_timer *timer)
     wait->step(op, ERR_OK);
 }
 
-/* /proc shows the call only once the caller sleeps. But its request wakes this thread, which often
- * takes the caller's core before that. So this yields the core, and then polls. */
+/* /proc shows the system call only once the caller sleeps. But the caller's request wakes the loop
+ * thread, which often takes over the caller's CPU core before the caller has gone to sleep. So this
+ * function yields the core, and then polls. */
 bool callers_await_call(struct fs_op *op, op_step step)
 {
     if (op->call.kind != CALL_UNASKED || read_call(op))

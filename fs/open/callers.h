@@ -12,7 +12,7 @@
 struct lineage {
     pid_t processes[LINEAGE_LENGTH_MAX];
     uint32_t length;
-    int64_t until_ms; /* then it is read again, because ids are reused */
+    int64_t until_ms; /* after this time it is read again, because process ids are reused */
 };
 
 struct handles;
@@ -21,8 +21,9 @@ struct handles;
 pid_t callers_process(const struct fs_op *op);
 /* Returns true if process is ancestor or descends from it. False for an invisible process. */
 bool callers_descend(struct handles *handles, pid_t process, pid_t ancestor);
-/* Returns true if the caller of op, which is no FLUSH, may have the maps of process: it has not
- * called execve(2), and descends from process, or that has ended. */
+/* Returns true if the caller of op may have inherited the memory maps of process. That requires
+ * that the caller has not called execve(2) since its fork, and that either it descends from
+ * process, or process has ended, so that the descent cannot be checked. op must not be a FLUSH. */
 bool callers_may_be_fork(const struct fs_op *op, pid_t process);
 /* Returns true if the SETATTR op is part of an open(2). */
 bool callers_is_opening(const struct fs_op *op);

@@ -1,6 +1,6 @@
 /* A FLUSH of a handle that can write takes one of two paths. flush_whole is for a rewrite or a new
  * file, whose save waits for the last user. flush_plain is for changes in place. Both update the
- * users and return close_facts, which decide turns into a verdict. */
+ * users and return close_facts, which the function decide turns into a verdict. */
 #include "fs/open/closing.h"
 
 #include <unistd.h>
@@ -16,9 +16,9 @@ static bool is_family(const struct handle *handle)
     return handle->state == HANDLE_CREATOR || handle->state == HANDLE_RELATIVE;
 }
 
-/* Finds out whether the save waits for a user: one of handle, or of a handle that contributes to
- * the same rewrite or new file. Other programs may write to a new file too, but only the handles of
- * its creator and of that one's relatives count. */
+/* Finds out whether the save has to wait for a user of handle, or for a user of another handle that
+ * contributes to the same rewrite or new file. Unrelated programs may write to a new file too, but
+ * only the handles of its creator and of the creator's relatives (rewrite.h) count. */
 static struct close_facts find_holders(const struct handle *handle)
 {
     const struct image *image = handle->image;
@@ -49,8 +49,9 @@ static bool is_unused(const struct users *users)
     return users->opener == OPENER_HAS_NOT_CLOSED && users->writers == WRITERS_NONE;
 }
 
-/* The opener has closed one descriptor, and has or may have another. Notes whether it behaves like
- * a shell, which decides at which descriptors its children are searched (user_search.h). */
+/* The opener has closed one descriptor, and has or may have another. Notes whether the opener
+ * behaves like a shell. That decides which descriptors of its children are searched for the file
+ * (user_search.h). */
 static void note_opener_stays(struct users *users, const struct closer *closer)
 {
     bool is_certain = closer->kind == CLOSER_STAYS;
@@ -87,7 +88,8 @@ static void add_descendants(struct handle *handle, const struct closer *closer)
     buf_release(&found);
 }
 
-/* A doubtful user that did not have the file ends without a FLUSH. */
+/* Removes the doubtful users whose processes have ended. If such a user did not have the file after
+ * all, its exit has sent no FLUSH that could remove it. */
 static void drop_ended_users(const struct image *image)
 {
     struct process_door *door = image->handles->processes;
@@ -102,8 +104,10 @@ static void drop_ended_users(const struct image *image)
     }
 }
 
-/* /proc does not tell the handles of a file apart. So process may have been a user of other only
- * because of the descriptor that it closes with the FLUSH op. */
+/* The FLUSH op of process closes a descriptor of a different handle than other. /proc shows the
+ * file of a descriptor, but not its handle, so this very descriptor may have been the reason to
+ * count process as a user of other. If process has no matching descriptor left, removes it from the
+ * users of other, and adds its descendants that have the file. */
 static void correct_users(struct handle *other, const struct fs_op *op, pid_t process)
 {
     struct users *users = &other->users;
@@ -135,8 +139,8 @@ static void correct_other_handles(const struct handle *handle, const struct fs_o
 
 /* ---- orphans ---- */
 
-/* Returns true if user, or its parent, is about to exit, as after `kill $!`. The next command may
- * be faster than that FLUSH. */
+/* Returns true if user, or its parent, is about to exit, as after `kill $!`. The script's next
+ * command may arrive before the FLUSH of that exit. */
 static bool is_being_ended(struct process_door *door, const struct user *user)
 {
     return door->is_ending(door, user->process) == PROC_YES ||
@@ -162,8 +166,9 @@ static bool is_cut_short(const struct handle *handle, const struct fs_op *op, pi
 }
 
 /* Returns true if the closer exits, or has closed its standard output, as some programs do before
- * they exit. dash also closes its output during a redirection, but keeps that in a new descriptor,
- * and leaves its input open. */
+ * they exit. A redirection in dash must not count, although dash closes its standard output for it
+ * too. The difference is that dash keeps the old output in a new descriptor, and leaves its
+ * standard input open. */
 static bool is_finishing(struct process_door *door, pid_t thread, const struct closer *closer)
 {
     if (closer->kind == CLOSER_EXITS)
@@ -173,9 +178,9 @@ static bool is_finishing(struct process_door *door, pid_t thread, const struct c
     return !may_redirect && door->has_stream(door, thread, STDOUT_FILENO) == PROC_NO;
 }
 
-/* Makes orphans of the closer's descendants that have not written, if the closer is finishing or
- * they are being ended. They can still be traced, because an exiting process remains the parent of
- * its children. */
+/* Turns the closer's descendants that have not written into orphans, if the closer is finishing or
+ * if they are about to exit. Their ancestry can still be read from /proc, because an exiting
+ * process remains the parent of its children while its FLUSH waits. */
 static void orphan_descendants(struct handle *handle, const struct fs_op *op,
                                const struct closer *closer)
 {
@@ -186,7 +191,8 @@ static void orphan_descendants(struct handle *handle, const struct fs_op *op,
     if (!has_others || handle->image->state == IMAGE_SHARED)
         return;
     if (closer->kind == CLOSER_EXITS && is_cut_short(handle, op, process)) {
-        /* What its children still write must not replace a later rewrite (orphans.h). */
+        /* The command's children may write on. That late output must not replace a later rewrite
+         * (orphans.h). */
         handle->image->orphans.have_outlived = true;
         return;
     }
@@ -203,8 +209,8 @@ static void orphan_descendants(struct handle *handle, const struct fs_op *op,
 
 /* ---- killed writers ---- */
 
-/* Returns true if the caller of op is certainly being killed. Doubt does not count, because each
- * normal exit of a program with threads can be in doubt (fs/tree/killed.h). */
+/* Returns true if the caller of op is certainly being killed. An uncertain answer counts as no,
+ * because every normal exit of a program with threads can give that answer (fs/tree/killed.h). */
 static bool is_killed(const struct fs_op *op)
 {
     struct process_door *door = op->task.fs->handles->processes;
@@ -234,8 +240,10 @@ static bool was_essential(const struct handle *handle, const struct fs_op *op, p
     return !is_in_use(handle) || leaves_only_orphans || is_main_writer(handle, op, process);
 }
 
-/* Returns true if process has only been left behind by the writers. One that was killed, or closed
- * the file, before a search could find it is no user. */
+/* Returns true if process has written nothing, and has only been left behind by the command that
+ * wrote the file. Normally it is then an orphan, or descends from one. But a child that was killed,
+ * or closed the file, before a search could find it has never become a user. So once the command
+ * has ended, every process that is no user counts as left behind. */
 static bool is_leftover(const struct handle *handle, pid_t process)
 {
     const struct image *image = handle->image;
@@ -262,8 +270,10 @@ static void note_exit(struct handle *handle, const struct fs_op *op, pid_t proce
         image->replacement = REPLACEMENT_INTERRUPTED;
 }
 
-/* After `kill $!`, the result must not depend on whether the job or its shell closes first. The
- * only writer stays, because its death interrupts the rewrite in either order. */
+/* Removes the users that are about to exit, so that the opener's close does not wait for them. When
+ * a script runs `kill $!` and ends, the killed job and the shell close the file in either order,
+ * and the result must be the same. A user that is the only writer stays, because its death
+ * interrupts the rewrite in either order. */
 static void drop_ending_users(struct handle *handle)
 {
     struct process_door *door = handle->image->handles->processes;
@@ -297,15 +307,21 @@ static void update_users(struct handle *handle, const struct fs_op *op, const st
         (void)users_drop(&handle->users, closer->process);
 }
 
-/* Returns true if no descendant of process can have the file without being found. An invisible
- * shell has started none when it moves the new descriptor. A descriptor that can read may be
- * missed, because the search must skip what could be an epoll descriptor (descriptors.h). */
+/* Returns true if the search is sure to find every descendant of process that has the file.
+ *
+ * The descendants of an invisible process cannot be searched. But at its first close, before any
+ * write, it is taken for a shell that moves the new descriptor and has started no child yet. If the
+ * handle can read, a descriptor of it may be missed, because the search must skip every descriptor
+ * that could belong to epoll (fs/tree/descriptors.h).
+ */
 static bool finds_all_descendants(const struct handle *handle, pid_t process)
 {
     return !handle->readable && (process > 0 || is_unused(&handle->users));
 }
 
-/* `exec 9>FILE; flock 9; echo $$ >&9`: the lock has ended the rewrite, and the file stays open. */
+/* Returns true if process uses the file as in `exec 9>FILE; flock 9; echo $$ >&9`. The lock has
+ * ended the rewrite, and the script keeps the file open, so a save cannot wait for the last
+ * close. */
 static bool is_pid_file(const struct handle *handle, pid_t process)
 {
     const struct users *users = &handle->users;
@@ -332,23 +348,27 @@ static struct close_facts flush_whole(struct handle *handle, struct fs_op *op, p
     if (closer.kind == CLOSER_EXITS && !is_orphan && !is_bystander)
         note_exit(handle, op, process);
     struct close_facts facts = find_holders(handle);
-    /* An orphan has no output to save in doubt. */
+    /* With only doubtful users left, a close normally saves the file as unfinished. An orphan has
+     * written nothing, so its close leaves the save to those users. */
     facts.is_held |= is_orphan && facts.may_be_held;
     if (closer.kind == CLOSER_MAY_STAY && handle->users.count == 1 && knows_all_users)
-        (void)users_add(handle, process, EVIDENCE_CERTAIN); /* or else RELEASE follows */
-    /* The signal that has ended the process may still be pending, and must not end the wait. */
+        /* If process does not have the file after all, RELEASE follows and removes it. */
+        (void)users_add(handle, process, EVIDENCE_CERTAIN);
+    /* The signal that has ended the process may still be pending. It must not interrupt this FLUSH
+     * while the FLUSH waits for the save. */
     if (closer.kind == CLOSER_EXITS && fs_status(op->task.fs)->has_quorum)
         op->ignores_signals = true;
     if (users_include(&handle->users, process) && is_pid_file(handle, process))
         return (struct close_facts){0};
-    /* RELEASE will show whether the killed process was the last user. */
+    /* If a killed closer leaves doubtful users, nothing is saved now. RELEASE will show whether the
+     * killed process was the last user. */
     facts.is_interrupted = handle->users.is_closer_killed && facts.may_be_held;
     return facts;
 }
 
-/* The close of a handle that changes the file in place. It saves only if the closer has changed the
- * file, or is the opener of a handle that was changed or is the only one. So it does not publish
- * what other programs are still writing. */
+/* The close of a handle that changes the file in place. It saves in two cases: the closer has
+ * changed the file; or the closer is the opener, and the handle has been used for a change or is
+ * the only one of its image. So a close does not publish what other programs are still writing. */
 static struct close_facts flush_plain(struct handle *handle, const struct fs_op *op, pid_t process)
 {
     const struct image *image = handle->image;
@@ -359,7 +379,9 @@ static struct close_facts flush_plain(struct handle *handle, const struct fs_op 
     return (struct close_facts){.is_held = is_foreign_rewrite || !(has_changed || is_openers)};
 }
 
-/* The thread of op has returned from its open(2) calls, so no O_TRUNC follows them. */
+/* Makes relatives of the handles that the thread of op has opened with unknown flags
+ * (rewrite_on_opened). The thread is closing a file, so its open(2) calls have returned, and no
+ * O_TRUNC can follow them any more. */
 static void confirm_relatives(const struct image *image, const struct fs_op *op)
 {
     LIST_FOR_EACH(link, &image->shown_by) {
@@ -401,7 +423,9 @@ static enum verdict decide(struct image *image, struct close_facts facts, bool e
     orphans_update(image);
     facts.is_written = image_is_written(image);
     facts.is_interrupted |= image->is_interrupted && image_is_unfinished(image);
-    if (facts.is_interrupted && ends_lock) /* which would save it, whoever has it */
+    /* The end of a lock would save the file, whoever still has it open. So an interrupted rewrite
+     * must be discarded now. */
+    if (facts.is_interrupted && ends_lock)
         facts.is_held = facts.may_be_held = false;
     return image_is_dirty(image) || mark_awaits_close(image) ? verdict_of(facts) : VERDICT_DEFER;
 }
@@ -426,10 +450,12 @@ enum verdict closing_on_release(struct handle *handle)
     users_clear(&handle->users);
     if (handle->refused)
         mark_on_lost_writes(image);
-    /* The remaining users did not have the file, so the killed one was the last. */
+    /* The last FLUSH came from a killed process, and RELEASE has followed. So the remaining users
+     * did not have the file, and the killed process was the last user. */
     if (was_in_use && handle->users.is_closer_killed && !is_in_use(handle))
         image->is_interrupted = true;
-    /* The two opens of an invisible `COMMAND >out 2>out` are two rewrites, and one stays empty. */
+    /* For an invisible caller, the two opens of `COMMAND >out 2>out` are two rewrites. The one that
+     * stays empty is discarded, because the other one has replaced it. */
     if (handle->opener == 0 && was_in_use && image->truncation == TRUNCATION_REPLACED)
         return VERDICT_DISCARD;
     bool is_last_writer = handle->writable && image->writers == 1;

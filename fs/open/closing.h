@@ -3,28 +3,34 @@
  *
  * For a rewrite or a new file:
  *
- *   FLUSH     A closer that has another descriptor of the handle stays, or becomes, a user.
- *             Otherwise it leaves, and its descendants that have the file become users. If that is
- *             unknown, it stays as a doubtful user. One that is the only user counts as certain
- *             afterwards, because otherwise RELEASE follows. The opener does not wait for users
- *             that are already ending, except for the only writer.
- *   RELEASE   removes all users of the handle.
+ *     FLUSH     If the closing process has another descriptor of the handle, it stays or becomes a
+ *               user. If it has none, it leaves, and its descendants that have the file become
+ *               users. If /proc does not show which is the case, it stays as a doubtful user.
+ *               A doubtful closer that is the only user counts as certain after this FLUSH: if it
+ *               does not have the file any more, RELEASE follows and removes it anyway.
+ *               The opener's close does not wait for users that are already ending, except for the
+ *               only writer.
+ *     RELEASE   removes all users of the handle.
  *
  * When a process leaves by exiting or by closing its standard output, its descendants among the
- * users become orphans, unless they have written. So do their later children, and the jobs that a
- * leaving shell has just ended. Orphans delay a written rewrite only briefly (orphans.h), and their
- * death does not interrupt it. If a signal ends the opener or the only writer, its descendants may
- * still be at work, and do not become orphans. An orphan has no output of its own, so its close
- * saves nothing in doubt, and reports no failed save.
+ * users become orphans, unless they have written. The children that orphans start later are orphans
+ * too, and so are the jobs that a leaving shell has just killed. Orphans delay a written rewrite
+ * only briefly (orphans.h), and their death does not interrupt the rewrite. If a signal ends the
+ * opener or the only writer, its descendants may still be at work, and do not become orphans. An
+ * orphan has no output of its own. So its close saves nothing while a doubtful user remains, and
+ * reports no failed save.
  *
- * An unfinished rewrite is interrupted if a process is killed that has opened it, is its last user
- * or its only writer, or loses a lock on it. Unless a change follows, it is not saved. If the
- * process was only assumed to be the last user, a close by its parent takes the interruption back.
+ * An unfinished rewrite is interrupted if one of these processes is killed: its opener, its last
+ * user, its only writer, or a process whose lock on the file ends with its death. An interrupted
+ * rewrite is not saved, unless another change follows. If the killed process was only assumed to be
+ * the last user, a later close by its parent shows that it was not, and cancels the interruption.
  *
- * Once a lock through the handle has ended its rewrite, each close of the opener saves too, unless
- * the file is its standard output or error.
+ * A lock through the handle ends its rewrite (coherence.h), as for a PID file that stays open. From
+ * then on, each close by the opener saves too, unless the file is the opener's standard output or
+ * error.
  *
- * Any other handle is saved by the FLUSH of a user, and by the opener's.
+ * A handle that changes its file in place is saved by the FLUSH of a user, and by the FLUSH of its
+ * opener.
  *
  * Loop thread only.
  */
@@ -34,7 +40,8 @@
 #include "fs/open/handles.h"
 #include "fs/open/verdict.h"
 
-/* ends_lock: the FLUSH op ends a lock, which saves the file unless it is discarded now. */
+/* ends_lock: the FLUSH op also ends a lock. The end of the lock saves the file, unless this verdict
+ * discards the changes first. */
 enum verdict closing_on_flush(struct handle *handle, struct fs_op *op, bool ends_lock);
 enum verdict closing_on_release(struct handle *handle);
 

@@ -2,15 +2,17 @@
  *
  * Without locks, each handle keeps the version that it opened. While this host has a lock on a
  * file, the handles that have *joined* show one image instead, the coherent image. So a holder of
- * the lock (holders.h) has no second one:
+ * the lock (holders.h) sees the same content through all its handles:
  *
  *   - A handle joins when a holder opens or uses it, or when anyone writes in place through it.
  *     The kernel does not report the use of a map or of the file's size, so the handles that a
  *     holder may have already join when the lock is granted.
- *   - Under a write lock, a rewrite becomes the coherent image when a holder changes it, which its
- *     O_TRUNC does. Other programs keep the old version until it is saved. A rewrite that is
- *     locked through its own handle ends instead, as the writers of PID files expect.
- *   - The end of a write lock saves the coherent image, and the last unlock dissolves it.
+ *   - Under a write lock, a rewrite becomes the coherent image when a holder changes it. The
+ *     holder's O_TRUNC is such a change. Other programs keep the old version until the rewrite is
+ *     saved. But if the lock is taken through the rewrite's own handle, the rewrite ends and the
+ *     handle continues in place, as the writers of PID files expect.
+ *   - The end of a write lock saves the coherent image. After this host's last unlock, the file has
+ *     no coherent image any more.
  *
  * Invariants
  *   - When a lock call returns, the coherent image includes every earlier save, and the kernel
@@ -43,7 +45,8 @@ void coherence_lock(struct fs_op *op, struct handle *handle, op_step step);
 
 /* Writes back the dirty pages of the file of node. Returns true if step follows. */
 bool coherence_write_back(struct fs_op *op, const struct node *node, op_step step);
-/* Return true if image has to be saved before a read lock, or a write lock, on its file ends. */
+/* Both return true if image has to be saved before a lock on its file ends: the first for a read
+ * lock, the second for a write lock. */
 bool coherence_must_save(const struct image *image);
 bool coherence_must_save_written(const struct image *image);
 /* Handles the failure of such a save with error. is_final: no write lock remains, so the changes
@@ -62,23 +65,26 @@ void coherence_on_change(const struct fs_op *op, struct image *image);
 /* After op has changed image, or has saved it, makes that visible through all joined handles.
  * Returns true if step follows. */
 bool coherence_publish(struct fs_op *op, const struct image *image, op_step step);
-/* Moves the coherent image past this host's other saves, so that a response to op does not give the
- * inode an earlier size. Returns true if step follows. */
+/* Brings the coherent image up to date with the saves of this host's other images, so that a
+ * response to op does not give the inode the size of an earlier version. Returns true if step
+ * follows. */
 bool coherence_catch_up(struct fs_op *op, op_step step);
 /* Updates the inodes of the locked file of op, after its coherent image was opened or replaced.
  * Returns true if step follows. */
 bool coherence_update(struct fs_op *op, op_step step);
-/* Prepares an OPEN that has found the version op->task.file: handles of programs that lock the
- * file move there first, if they have no lock now, or if the holder itself opens it. Returns true
- * if step follows. */
+/* Prepares an OPEN that has found the version op->task.file. Joined handles on an older version
+ * move to that version first, in two cases: the file is not locked at the moment, or the caller of
+ * op is a holder of the lock. Returns true if step follows. */
 bool coherence_before_open(struct fs_op *op, op_step step);
 /* Returns true if the file of op has a write lock, and its caller is a holder. */
 bool coherence_is_writer(const struct fs_op *op);
-/* Returns true if image is a bare truncation of a locked file that has been written since. */
+/* Returns true if image is a bare truncation, its file is locked, and the coherent image is based
+ * on content that was saved after that truncation. */
 bool coherence_has_overtaken(const struct image *image);
 /* Returns the coherent image, if the caller of the OPEN op is one of those that lock the file. */
 struct image *coherence_image_for(const struct fs_op *op);
-/* Moves handle to newer; with it all joined handles, if it shows the coherent image. */
+/* Moves handle to newer. If handle is joined and shows the coherent image, all joined handles move
+ * with it. */
 void coherence_move(struct handle *handle, struct image *newer);
 
 #endif

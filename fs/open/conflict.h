@@ -26,12 +26,13 @@
 
 #include "fs/tree/op.h"
 
-/* At either limit the oldest conflicts go, with a line in the log. */
-#define CONFLICTS_MAX 1000               /* a folder that a person can read */
-#define CONFLICT_BYTES_MAX (256LL * MIB) /* of the disk that the member needs, too */
+/* At either limit, the oldest conflicts are deleted, with a line in the log. At the limit of their
+ * number, conflicts without content (is_lost) go first. */
+#define CONFLICTS_MAX 1000               /* few enough for a person to read the list */
+#define CONFLICT_BYTES_MAX (256LL * MIB) /* the member's store needs the same disk */
 
 struct conflict {
-    char name[NAME_SIZE_MAX + 1]; /* unique; a file name: time, then the file's own */
+    char name[NAME_SIZE_MAX + 1]; /* unique; made of the time, the number and the file's name */
     struct blob *content;         /* NULL: in the data folder */
     uint64_t size;                /* of the content */
     uint64_t number;              /* from 1 on; never used again by this mount */
@@ -45,7 +46,8 @@ struct conflict {
 
 /* ---- life ---- */
 
-/* Reads what earlier mounts have left. A folder that cannot be read is a line in the log. */
+/* Loads the conflicts that earlier mounts have left. If their folder cannot be read, it only logs a
+ * warning. */
 void conflicts_open(struct fs *fs);
 /* Frees the list of conflicts. conflicts_are_idle must be true. */
 void conflicts_close(struct fs *fs);
@@ -58,18 +60,18 @@ void conflict_add_lost(struct fs *fs, struct bytes key, const struct stat *attr)
 /* ---- what .fs/conflicts/ shows ---- */
 
 size_t conflicts_count(const struct fs *fs);
-/* From the oldest, 0, on. Borrowed until the loop goes on. */
+/* Index 0 is the oldest conflict. The result is valid until the caller returns to the loop. */
 const struct conflict *conflicts_get(const struct fs *fs, size_t index);
 const struct conflict *conflicts_find(const struct fs *fs, uint64_t number);
-/* How many have made room for newer ones since the mount. */
+/* Returns how many conflicts have been deleted at a limit since the mount started. */
 uint64_t conflicts_evicted(const struct fs *fs);
 
 /* Reads the content, which must not be lost; step may run before this returns. content is borrowed
  * for the call. Errors: NOT_FOUND, CORRUPT, IO. */
 typedef void (*conflict_step)(struct fs_op *op, enum err_code code, struct bytes content);
 void conflict_read(struct fs_op *op, const struct conflict *conflict, conflict_step step);
-/* Forgets the conflicts whose file somebody has removed ("concordfs conflicts drop"); then step(op,
- * OK), maybe before this returns. */
+/* Forgets the conflicts whose files have been removed from the data folder, as by "concordfs
+ * conflicts drop". Then calls step with OK, maybe before it returns. */
 void conflicts_look_again(struct fs_op *op, op_step step);
 
 /* ---- for the files of this folder ---- */
@@ -77,16 +79,22 @@ void conflicts_look_again(struct fs_op *op, op_step step);
 struct image;
 typedef void (*conflict_kept)(struct image *image, enum err_code code);
 
-/* Keeps what image has staged, in the place of an earlier conflict with the same bytes. code says
- * why it was not saved; NOT_FOUND: the file is gone. True: then(image, OK, or why it is lost)
- * follows when it is durable. False: there is nothing to wait for. The image lives until then. */
+/* Keeps the staged content of image as a conflict. It replaces the conflict that an earlier failed
+ * save of the same changes has left. code says why the content was not saved; NOT_FOUND means that
+ * the file is gone.
+ *
+ * Returns false if there is nothing to wait for. Otherwise the callback `then` follows, with OK
+ * once the conflict is durable, or with the reason why it could not be stored. The caller must keep
+ * image alive until that call.
+ */
 bool conflict_keep(struct image *image, enum err_code code, conflict_kept then);
-/* Like conflict_keep, but nobody waits: the writer of image gets an error from its next WRITE. */
+/* Like conflict_keep, but nobody waits for the result, and the function holds its own reference to
+ * image. Does nothing unless image has written content. */
 void conflict_keep_refused(struct image *image, enum err_code code);
 /* Deletes the conflict of image, because its staged changes have been saved after all. */
 void conflict_on_saved(struct image *image);
-/* Notes that image will not be saved again. If the outcome of its last attempt is unknown and a
- * conflict depends on it, starts to resolve that. */
+/* Notes that image will not be saved again. If image has a conflict and the outcome of its last
+ * attempt is unknown, starts to resolve that outcome. */
 void conflict_on_given_up(struct image *image);
 
 /* Resolves the conflict with that number, and deletes it if is_saved. */
@@ -98,7 +106,8 @@ struct settlings;
 struct settlings *settlings_new(struct fs *fs);
 void settlings_free(struct settlings *settlings);
 bool settlings_are_idle(const struct settlings *settlings);
-/* Takes the image's attempt, and settles the conflict of that number by it. */
+/* Takes over the open attempt of image. Once its outcome is known, resolves the conflict with that
+ * number. */
 void settlings_add(struct settlings *settlings, struct image *image, uint64_t number);
 
 #endif

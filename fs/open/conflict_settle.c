@@ -1,8 +1,10 @@
 /* Resolves the saves whose outcome was unknown when their files were closed (conflict.h).
  *
- * A settling owns one such attempt (attempt.h). Every LOOK_MS it reads the key behind a read
+ * A struct settling owns one such attempt (attempt.h). Every LOOK_MS it reads the key behind a read
  * barrier, which succeeds once there is a quorum, and then searches history for the attempt. If the
- * attempt took effect and the conflict has nothing more, the conflict is deleted. */
+ * attempt took effect, and the conflict has no changes that were made after the attempt, the
+ * conflict is deleted.
+ */
 #include <stdlib.h>
 
 #include "fs/open/conflict.h"
@@ -10,8 +12,9 @@
 #include "proto/base/mem.h"
 
 #define LOOK_MS 1000
-/* While the base of an attempt is still the newest version, the attempt may yet arrive from a
- * member that had lost its leader. After this many looks it counts as not saved. */
+/* While the base of an attempt is still the newest version, its transaction may yet arrive from a
+ * member that had lost its leader. After so many reads with that result, the attempt counts as not
+ * saved. */
 #define LOOKS_MAX 3
 
 struct settlings {
@@ -27,7 +30,7 @@ struct settling {
     struct fs_timer again;
     struct attempt attempt;
     uint64_t conflict;
-    bool has_more; /* the conflict has bytes that the attempt had not */
+    bool has_more; /* the conflict also has changes that were made after the attempt */
     uint32_t looks;
 };
 
@@ -74,8 +77,8 @@ static void on_settled(struct fs_task *task, enum err_code code)
         end(settling, settling->attempt.outcome == ATTEMPT_HAPPENED);
 }
 
-/* The read has ended. If the attempt was to create the file and there is none, it has not taken
- * effect so far. */
+/* The read of the key has ended. If the attempt was to create the file, and the file does not
+ * exist, the attempt has not taken effect so far. */
 static void on_current(struct fs_task *task, enum err_code code)
 {
     struct settling *settling = container_of(task, struct settling, task);

@@ -136,7 +136,8 @@ static enum err_code open_folder(const char *folder, int *ret_fd, struct err *er
     return *ret_fd < 0 ? fail(err, "open", folder, "") : ERR_OK;
 }
 
-/* Creates the folder, durably: its own folder is synced, too. */
+/* Opens the folder, and creates it if it is missing. The parent of a new folder is synced, so that
+ * the creation is durable. */
 static enum err_code make_folder(const char *folder, int *ret_fd, struct err *err)
 {
     if (mkdir(folder, 0700) != 0)
@@ -185,7 +186,7 @@ enum err_code conflict_store_write(const char *folder, const char *name,
         code = fail(err, "write", folder, name);
         unlinkat(fd, new, 0);
     } else if (syncs && fsync(fd) != 0) {
-        /* It stays, because it may have replaced the only other copy of the content. */
+        /* The new file stays, because it may have replaced the only other copy of the content. */
         code = fail(err, "sync", folder, name);
     }
     buf_release(&head);
@@ -210,7 +211,7 @@ enum err_code conflict_store_sync(const char *folder, const char *name, struct e
 
 /* ---- reading ---- */
 
-/* Appends size bytes at offset; fewer where the file ends. */
+/* Reads size bytes at offset, or fewer at the end of the file, and appends them to ret. */
 static bool read_at(int fd, size_t size, off_t offset, struct buf *ret)
 {
     buf_reserve(ret, size);

@@ -39,39 +39,39 @@ struct conflict_record {
     gid_t gid;
     mode_t mode;
     kv_time time;        /* this host's clock */
-    kv_rev base;         /* the version that was written to; 0: a new file */
+    kv_rev base;         /* the version on which the changes were made; 0: a new file */
     bool is_unsettled;   /* it is not known yet whether it was saved */
     bool is_lost;        /* the record only names the file; it must never be restored */
-    struct bytes reason; /* for a person */
+    struct bytes reason; /* why it was not saved, as text for a person */
     uint64_t size;       /* of the content */
-    struct buf bytes;    /* what the record borrows from */
+    struct buf bytes;    /* owns the memory of key and reason in a record that was read */
 };
 
 void conflict_record_release(struct conflict_record *record);
 
-/* Writes record and content as folder/name, and replaces an older one. The folder is created when
- * it is missing. record->size counts for nothing. Errors: NO_SPACE, IO, DENIED; the name then has
- * what it had before, or the whole new record, which may not be durable. */
+/* Writes record and content as folder/name, and replaces an older file of that name. The folder is
+ * created if it is missing. record->size is ignored. Errors: NO_SPACE, IO, DENIED. After an error,
+ * folder/name is either unchanged, or has the whole new record, which may not be durable. */
 enum err_code conflict_store_write(const char *folder, const char *name,
                                    const struct conflict_record *record, struct bytes content,
                                    struct err *err) MUST_USE;
 /* Makes folder/name durable. Errors: NOT_FOUND, IO, DENIED. */
 enum err_code conflict_store_sync(const char *folder, const char *name, struct err *err) MUST_USE;
-/* Reads folder/name into ret, which the caller releases. ret_content borrows from it. If
- * ret_content is NULL, the content is not read, and only its size is checked. Errors: NOT_FOUND;
- * CORRUPT the file is damaged; IO, DENIED. */
+/* Reads folder/name into ret, which the caller releases. *ret_content points into memory that ret
+ * owns. If ret_content is NULL, the content is not read, and only its size is checked. Errors:
+ * NOT_FOUND, CORRUPT if the file is damaged, IO, DENIED. */
 enum err_code conflict_store_read(const char *folder, const char *name, struct conflict_record *ret,
                                   struct bytes *ret_content, struct err *err) MUST_USE;
-/* Notes in folder/name that it was not saved, for that reason. Errors: those of reading and
- * writing. */
+/* Clears is_unsettled in the record folder/name, so that its content counts as not saved, and
+ * stores reason. Errors: those of conflict_store_read and conflict_store_write. */
 enum err_code conflict_store_settle(const char *folder, const char *name, const char *reason,
                                     struct err *err) MUST_USE;
 /* Removes folder/name durably. Errors: NOT_FOUND, IO, DENIED. */
 enum err_code conflict_store_remove(const char *folder, const char *name, struct err *err) MUST_USE;
 
-/* Every record of the folder without its content, the oldest first; the caller releases them. The
- * damaged ones come first: code says why they cannot be read, and the record is empty. A folder
- * that is missing has none. Errors: IO, DENIED. */
+/* conflict_store_list returns all records of the folder without their content, oldest first. The
+ * caller releases them. Damaged files come first: their code says why they cannot be read, and
+ * their record is empty. A missing folder gives an empty list. Errors: IO, DENIED. */
 struct conflict_file {
     char *name;
     enum err_code code;
@@ -86,7 +86,7 @@ enum err_code conflict_store_list(const char *folder, struct conflict_files *ret
 void conflict_files_release(struct conflict_files *files);
 /* Whether folder/name is gone. */
 bool conflict_store_lacks(const char *folder, const char *name);
-/* Removes the files that were not written to their end, and returns their count. No record may be
+/* Removes the partly written files (".new-NUMBER"), and returns their count. No record may be
  * written meanwhile. */
 size_t conflict_store_clean(const char *folder);
 

@@ -4,7 +4,7 @@
 #include "fs/open/handles.h"
 #include "proto/base/check.h"
 
-#define ESTALE_FORGET_MS 1000 /* a thread that was sent to walk again does so at once */
+#define ESTALE_FORGET_MS 1000 /* a thread that has got ESTALE resolves its path again at once */
 
 static struct estale *estale_find(struct handles *handles, pid_t thread)
 {
@@ -41,7 +41,7 @@ void estale_forget(struct handles *handles, pid_t thread)
     record_touch(&handles->estale_record);
 }
 
-/* Makes room: forgets threads that got ESTALE long ago and never came back. */
+/* Frees entries: forgets the threads that got ESTALE long ago and never came back. */
 static void estale_sweep(struct handles *handles, int64_t now)
 {
     for (uint32_t i = 0; i < handles->estale_count;)
@@ -66,8 +66,9 @@ bool estale_may_answer(struct handles *handles, pid_t thread)
     return true;
 }
 
-/* Invisible callers cannot be told apart. So only one of them gets ESTALE for a file, and no other
- * for as long as the second walk of that one may take. */
+/* Invisible callers cannot be told apart, so the retry of one looks like the first attempt of
+ * another. Therefore only one of them gets ESTALE for a file, and no invisible caller gets it again
+ * for as long as that retry may take. */
 bool estale_may_answer_invisible(struct handles *handles, uint64_t ino)
 {
     int64_t now = fs_now_ms(), *until_ms = &handles->invisible_walks_ms[ino % INVISIBLE_WALKS];

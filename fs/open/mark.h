@@ -12,8 +12,8 @@
  * than the mark, so the mark is omitted if its record could make the save fail for lack of space.
  *
  * Every other save removes the mark for good. The last close does so together with the remaining
- * content, and needs a revision of its own only if nothing else is left to save. After a close in
- * doubt, that revision has the role AUTHOR_FINISHING, so that logs can omit it.
+ * content, and needs a revision of its own only if nothing else is left to save. If the mark came
+ * from a close in doubt, such a revision has the role AUTHOR_FINISHING, so that logs can omit it.
  *
  * A new file is a replacement if this mount has just removed its name, as in `rm f; COMMAND >f`.
  * Hosts must get neither the removal alone nor half of the output. So the mark stays if the writer
@@ -30,16 +30,17 @@ struct handle;
 
 /* Returns true if a file that is created with these flags of open(2) begins unfinished. */
 bool mark_applies(int flags);
-/* Returns true if the last close of image has a mark to remove. After a refused save it stays. */
+/* Returns true if the last close of image has a mark to remove. After a refused save, the mark
+ * stays, and the result is false. */
 bool mark_awaits_close(const struct image *image);
 
-/* Makes the next save of image, that of a close in doubt, mark the file. */
+/* Makes the next save of image mark the file. Call it for a close in doubt. */
 void mark_request(struct image *image);
 /* Returns true if a write through writer continues a marked save. All saves of such output have one
  * author and refer to each other, so that an undo does not stop at half of the file. */
 bool mark_keeps_author(const struct handle *writer);
-/* Makes the next save of image remove the mark, which a pending name has from the start. If image
- * has no writer, the caller of op needs the right to write. */
+/* Makes the next save of image remove the mark. A pending name can have a mark before its first
+ * save (mark_applies). If image has no writer, the caller of op needs the permission to write. */
 void mark_request_removal(struct image *image, const struct fs_op *op);
 /* Makes the next save of image remove the mark after the last close, if mark_awaits_close. */
 void mark_on_closed(struct image *image);
@@ -56,15 +57,16 @@ void mark_on_saved(struct image *image);
 
 /* ---- new names ---- */
 
-/* Notes that the file or folder at key is being removed or renamed. Only recent ones are
- * remembered. */
+/* Notes that the file or folder at key is being removed or renamed, so that a new file there counts
+ * as a replacement. Only recently vacated names are remembered. */
 void mark_note_vacated(struct fs *fs, struct bytes key);
 /* Notes that the file of image was just created, and whether it is a replacement. */
 void mark_on_created(struct image *image);
 /* Notes that the name of a new file is saved. The save of its content will refer to that revision
  * (author.continues), so that an undo removes both. */
 void mark_on_named(struct image *image);
-/* Returns true if image is a new file whose name other hosts should have by now. */
+/* Returns true if image is a new file whose name has been pending for so long that it is to be
+ * committed now, for other hosts to see. */
 bool mark_is_name_overdue(const struct image *image);
 
 #endif

@@ -2,8 +2,9 @@
 
 #include "fs/open/handles.h"
 
-/* How long an unused handle may still get its truncation: a write-only one, and one that can also
- * read. The second kind is often left idle, so others wait less for it. */
+/* How long after its OPEN an unused handle may still get its truncation. The first limit is for a
+ * write-only handle, the second for a handle that can also read. Programs often leave the second
+ * kind idle, so later opens wait less for it. */
 #define WRITER_WAIT_MS 1000
 #define UPDATER_WAIT_MS 50
 

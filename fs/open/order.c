@@ -32,7 +32,8 @@ static bool is_earlier(const struct image *other)
     return !(image_yields(other) && is_idle_truncation(other));
 }
 
-/* A change that cannot be saved does not stop the later one. A truncation removes it anyway. */
+/* If the earlier change cannot be saved, the change of op goes ahead all the same. If op truncates
+ * the file to 0, the earlier change is given up, because op would remove it anyway. */
 static void on_saved(struct fs_op *op, enum err_code code)
 {
     struct image *image = op->order->saving;
@@ -107,11 +108,13 @@ static bool has_floating_appends(const struct image *image)
     return !fs_status(image->handles->fs)->alone || file->own_last > image->file.mod_revision;
 }
 
-/* What is appended during the wait is later than the READ. If nothing can be saved, the READ gets
+/* The READ waits for at most READ_SAVES_MAX saves. Bytes that are still unsaved then were appended
+ * after the READ began, so the READ may stop before them. If nothing can be saved, the READ gets
  * the unsaved bytes, so that a program still reads what it has written. */
 bool order_await_position(struct fs_op *op, struct image *image, op_step step, uint64_t *ret_end)
 {
-    /* If another host has made the file too, the view does not begin with the saved bytes yet. */
+    /* If another host has created the same name meanwhile (is_adrift), the staged content does not
+     * begin with that host's saved bytes yet, so no position is final. */
     uint64_t saved = image->staging.is_adrift ? 0 : (uint64_t)image->file.attr.st_size;
     uint64_t offset = (uint64_t)op->request.offset;
     *ret_end = UINT64_MAX;
@@ -148,9 +151,10 @@ static kv_rev newest_known(const struct image *image)
     return own > image->file.mod_revision ? own : image->file.mod_revision;
 }
 
-/* image is about to change, after the bare truncations of other images. Returns true if it has
- * taken one over, and so must be emptied first. A rewrite takes none over, but only marks them as
- * replaced, because it may never be saved. */
+/* image is about to change, and other images may have bare truncations that came earlier. Returns
+ * true if image has taken such a truncation over, and so must be emptied first. If image is a
+ * rewrite, it takes none over, because it may never be saved. It only marks the truncations as
+ * replaced. */
 static bool follow_truncations(struct image *image)
 {
     bool was_saved = image->changer && !image_is_dirty(image) &&
@@ -167,7 +171,7 @@ static bool follow_truncations(struct image *image)
             other->staging.live.attributes.cleared_set_ids;
         image_enter_truncation(other, TRUNCATION_REPLACED);
         if (!is_rewriting) {
-            has_taken |= known <= other->changed_after; /* else a later save has replaced it */
+            has_taken |= known <= other->changed_after; /* unless a later save has replaced it */
             order_take_truncation(other);
         }
     }
@@ -207,8 +211,8 @@ void order_on_change(struct image *image, const struct handle *handle, bool appe
     image_enter_truncation(image, TRUNCATION_FIRM);
 }
 
-/* Drops the bare truncations that rewrite has replaced. Otherwise the next change in place would
- * take them over, and remove what the rewrite wrote. */
+/* Drops the bare truncations of other images that rewrite has replaced. Otherwise the next change
+ * in place would take them over, and remove what the rewrite wrote. */
 static void end_replaced_truncations(const struct image *rewrite)
 {
     LIST_FOR_EACH(link, &rewrite->node->open->images) {

@@ -42,7 +42,8 @@ static bool is_command_running(struct users_census census)
     return census.certain || census.jobs;
 }
 
-/* If the last orphan ends during the wait, its close saves, and the requests wait for that. */
+/* If the last orphan ends during the wait, the state stays WAITING. The close of that orphan saves
+ * the file, and the parked requests have to wait for this save. */
 static enum orphans_state wanted_state(const struct image *image)
 {
     enum orphans_state state = image->orphans.state;
@@ -58,7 +59,8 @@ static enum orphans_state wanted_state(const struct image *image)
     return census.orphans || state == ORPHANS_WAITING ? ORPHANS_WAITING : ORPHANS_NONE;
 }
 
-/* A rename or an fsync(2) may have saved the output. */
+/* Returns true if the rewrite is saved already, as by a rename or an fsync(2), and the command has
+ * ended and left orphans. */
 static bool is_saved_beside_orphans(const struct image *image)
 {
     if (!image_is_rewrite(image) || image_is_dirty(image) || image->early != EARLY_NONE)
@@ -132,7 +134,8 @@ bool orphans_await(struct fs_op *op, const struct node *node, op_step step)
     LIST_FOR_EACH(link, &node->open->images) {
         struct image *image = container_of(link, struct image, of_file);
         /* A GETATTR does not wait if the output is already saved. Its caller may be a doubtful
-         * writer, whose wait would finish half of the file. */
+         * writer that has more to write. If that writer were blocked here, the wait would run out,
+         * and half of the file would be published as finished. */
         bool has_response = op->request.kind == KERNEL_GETATTR && !image_is_dirty(image);
         /* A relative (rewrite.h) belongs to the job that writes the file, so it never waits. */
         if (has_response || !is_waiting(image) || rewrite_has_relative(image, callers_process(op)))

@@ -27,7 +27,7 @@ bool handle_commit_pending(struct fs_op *op, struct node *node, op_step step)
         return false;
     struct image *image = pending_image(node);
     if (op->request.kind == KERNEL_RENAME)
-        image_save(image, op, step); /* a save by rename publishes what was written */
+        image_save(image, op, step); /* a rename also publishes the written content */
     else
         image_save_name(image, op, step);
     return true;
@@ -48,7 +48,8 @@ bool handle_save_next(struct fs_op *op, struct node *node, uint64_t *after, op_s
         struct image *image = container_of(link, struct image, of_file);
         bool wanted = save_is_running(&image->save) || node->pending ||
                       (image_is_dirty(image) && !image_is_bare(image));
-        /* The late output of an orphan is no part of a newer version (orphans.h). */
+        /* If the file has a newer version, the late output of an orphan is not saved: it is no part
+         * of that version (orphans.h). */
         bool is_superseded =
             image->orphans.have_outlived && node->told.mod_revision > image->file.mod_revision;
         if (image->number <= *after || image->removed || !wanted || is_superseded)

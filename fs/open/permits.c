@@ -16,7 +16,8 @@ struct caller caller_of(const struct fs_op *op)
     return (struct caller){op->request.uid, op->request.gid, op->request.pid};
 }
 
-/* Answers op, which node's newest attributes refuse: ESTALE once in a row, then error. */
+/* Rejects op, because the newest attributes of node do not permit it. The first response is ESTALE,
+ * so that the kernel checks the call again. If the retry is rejected too, it gets error. */
 static bool refuse(struct fs_op *op, const struct node *node, int error)
 {
     if (node)
@@ -125,7 +126,8 @@ int permits_acl(const struct fs_op *op, const struct stat *now, struct access_ch
     *ret = (struct access_change){.sets_mode = is_access && acl.size,
                                   .mode = acl_mode(acl, now->st_mode & 07777)};
     *ret_is_kept = is_access ? acl_is_extended(acl) : acl.size > 0;
-    /* The kernel does this itself only for a chmod. The groups of an invisible caller are unknown. */
+    /* Clears the set-group-ID bit if the caller may not set it. The kernel does this itself only
+     * for a chmod. An invisible caller keeps the bit, because its groups are unknown. */
     if (ret->mode & S_ISGID && caller.thread > 0 && !access_may_set_gid_bit(&caller, now))
         ret->mode &= ~(mode_t)S_ISGID;
     return access_owns(&caller, now) ? access_change(&caller, now, ret) : EPERM;

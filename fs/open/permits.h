@@ -21,16 +21,16 @@ struct image;
 
 struct caller caller_of(const struct fs_op *op);
 
-/* Whether the caller may access the file at node, whose newest state is file; mask as for
- * access(2). node NULL: the kernel has not checked it, because it did not find it. */
+/* Returns true if the caller may access the file at node. file is its newest state, and mask is as
+ * for access(2). node is NULL if the kernel has not found the file, and so has checked nothing. */
 bool permits_access(struct fs_op *op, const struct node *node, const struct fs_file *file,
                     int mask);
-/* The same for what open(2) asks for with the request's flags. */
+/* The same for the access that the open flags of the request need. */
 bool permits_open(struct fs_op *op, const struct node *node, const struct fs_file *file);
-/* Whether the caller may change the names in directory, and remove from it the file whose
- * attributes are removed; NULL: no file is removed. This uses the attributes that the kernel was
- * last given for directory, which may be outdated. So the request's transaction must check that
- * they still hold, with tree_parent_permits. */
+/* Returns true if the caller may change the names in directory. If the request removes a file,
+ * removed has the attributes of that file; otherwise it is NULL. The check uses the attributes that
+ * the kernel was last given for directory, which may be outdated. So the request's transaction must
+ * verify them, with tree_parent_permits. */
 bool permits_names(struct fs_op *op, struct node *directory, const struct stat *removed);
 /* Whether the setting client_folders allows op to create, remove, link or rename key. If not, the
  * error is EACCES at once, also for root. */
@@ -41,15 +41,16 @@ bool permits_key(struct fs_op *op, struct bytes key);
  * through a descriptor. */
 int permits_change(const struct fs_op *op, const struct stat *now, struct access_change *ret);
 
-/* Checks a SETXATTR or REMOVEXATTR of an ACL of a file that has the attributes now: 0 or an errno.
- * ret is the change of the mode that goes with it. *ret_is_kept: the ACL says more than that
- * mode. */
+/* Checks a SETXATTR or REMOVEXATTR of an ACL against the current attributes, now. Returns 0 or an
+ * errno. ret gets the change of the mode that goes with the ACL. *ret_is_kept is true if the ACL
+ * has to be stored, because the mode alone cannot express it. */
 int permits_acl(const struct fs_op *op, const struct stat *now, struct access_change *ret,
                 bool *ret_is_kept);
 /* Returns true if image, a pending name, may continue as file, which another host has created at
- * that name meanwhile. Its creator must be allowed to write file, and each of its handles to open
- * it. In a sticky folder, file must also be the creator's own, so that nobody can capture what
- * others write to a name, as in /tmp. */
+ * that name meanwhile. The creator of image must be allowed to write file, and the opener of each
+ * handle of image must be allowed to open file. In a sticky folder such as /tmp, file must also
+ * belong to the creator of image. Otherwise a user could create the name first, and capture what
+ * others write to it. */
 bool image_permits_adopting(const struct image *image, const struct fs_file *file);
 
 /* The mask that open(2) with these flags needs. */

@@ -1,9 +1,13 @@
-/* Creates a file again that a rollback has removed while a rewrite of it was open. The leader
- * cannot see a rewrite before its save, and must undo only the job that has failed.
+/* Creates a file again that a rollback has removed while a rewrite of it was open.
  *
- * The transaction that saves the rewrite also creates the file and the folders that went with it,
- * with their last attributes. The file keeps its inode number, so its handles and locks continue.
- * That number is free, because a restore gives new ones to the files that it creates.
+ * For example, one job creates a file, and a second job opens it with O_TRUNC. Then the first job's
+ * change fails, and is rolled back. The leader cannot see the rewrite before its save, so the
+ * rollback removes the file. But the rollback must undo only the job that has failed, so the second
+ * job's output must not be lost.
+ *
+ * The transaction that saves the rewrite also creates the file, and the folders that were removed
+ * with it, with their last attributes. The file keeps its inode number, so its handles and locks
+ * continue. That number is free, because a restore gives new numbers to the files that it creates.
  *
  * Only a save that has found its file gone comes here. Loop thread only.
  */
@@ -14,13 +18,15 @@
 
 struct image;
 
-/* Continues the save of image, whose file is gone. If it is a rewrite, a rollback is known to have
- * removed the file, and the name is free, save_build follows. Otherwise save_on_removed does, or
- * save_look_again after a race, or save_end after an error. */
+/* Continues the save of image, whose file is gone. save_build follows if image is a rewrite, a
+ * rollback is known to have removed the file, and the name is free. Otherwise save_on_removed
+ * follows, or save_look_again after a race, or save_end after an error. */
 void recreate_on_missing(struct image *image);
-/* Adds the missing folders to the transaction, and compares the one above them. */
+/* Adds the missing folders to the transaction, and requires that the existing folder above them is
+ * still there. */
 void recreate_fill_txn(const struct image *image, struct tree *tree);
-/* Notifies the kernel of the new names, which none of its requests has created. */
+/* Notifies the kernel of the recreated names. It cannot know of them, because none of its requests
+ * has created them. */
 void recreate_on_committed(const struct image *image);
 
 #endif

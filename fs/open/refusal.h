@@ -1,5 +1,6 @@
-/* What remains of a file after a write was refused, its writer was killed, or the mount
- * stopped while it was written: never a part of a rewrite or of a new file. Loop thread only. */
+/* Decides what remains of a file after a write was refused, its writer was killed, or the mount
+ * stopped while it was being written. A part of a rewrite or of a new file never remains. Loop
+ * thread only. */
 #ifndef FS_OPEN_REFUSAL_H
 #define FS_OPEN_REFUSAL_H
 

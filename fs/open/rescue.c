@@ -15,7 +15,7 @@
 #include "proto/base/mem.h"
 #include "proto/pieces.h"
 
-#define RESCUE_PROCESS (-1) /* names the share */
+#define RESCUE_PROCESS (-1) /* stands for a process id, and selects the rescue's share */
 #define READS_PER_TURN 16   /* then the loop serves other requests */
 
 struct rescue {
@@ -25,9 +25,9 @@ struct rescue {
     struct fs_task task;
     struct fs_timer pause;
     uint32_t reads;
-    size_t extent; /* of the last content: the next one to check */
+    size_t extent; /* the next extent to check in contents[count - 1] */
     size_t count;
-    struct content *contents[]; /* still to be checked, from the last one; referenced */
+    struct content *contents[]; /* still to be checked, last entry first; referenced */
 };
 
 static void go_on(struct rescue *rescue);
@@ -61,7 +61,9 @@ static void finish(struct rescue *rescue)
         rescue->handles->rescued_revision = rescue->revision;
     while (rescue->count)
         leave_content(rescue);
-    contents_free_unused(rescue->handles); /* a scrub must leave no closed version in memory */
+    /* The compaction may be part of a scrub, which must leave no version of a closed file in
+     * memory. */
+    contents_free_unused(rescue->handles);
     rescue->handles->rescue = NULL;
     share_unref(rescue->share);
     task_release(&rescue->task);
@@ -168,7 +170,8 @@ static void check_version(struct rescue *rescue)
 
 /* ---- all versions ---- */
 
-/* Returns true if something of the last content is to be checked, and moves to that extent. */
+/* Returns true if the content that is being examined (content_now) needs another check. If its list
+ * has been kept, advances rescue->extent to the next chunk to check. */
 static bool find_work(struct rescue *rescue)
 {
     const struct content *content = content_now(rescue);
@@ -219,7 +222,8 @@ static void start(struct handles *handles, kv_rev revision)
     rescue->handles = handles;
     rescue->revision = revision;
     rescue->share = share_of(&handles->shares, RESCUE_PROCESS);
-    rescue->share->was_refused = true; /* suppresses its warning; fail logs a better one */
+    /* Suppresses the share's warning; fail() logs a better one. */
+    rescue->share->was_refused = true;
     task_init(&rescue->task, handles->fs);
     fs_timer_init(&rescue->pause, on_pause_over);
     LIST_FOR_EACH(link, &handles->images) {

@@ -1,9 +1,10 @@
 /* Keeps open files readable when a compaction deletes their versions.
  *
  * An open file may have been removed or replaced, on any host, and its version is then history.
- * Before this member deletes the history of a compaction, the mount checks the version of each
- * open file, and copies what would be lost: the value, or the list of a large file and those of its
- * chunks that no newer version uses. The other members do not wait, and nothing is replicated.
+ * Before this member deletes history in a compaction, the mount checks the version of each open
+ * file, and copies what would be lost. For a small file, that is its value. For a large file, it is
+ * the list of chunks, and the chunks that no newer version uses. The other members do not wait, and
+ * nothing is replicated.
  *
  * The copies are charged to one share (fs/staging/share.h), so they go to the spill file beyond a
  * bounded amount of memory. They are freed when the file is closed.

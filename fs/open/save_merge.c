@@ -12,8 +12,9 @@ bool save_has_same_content(const struct image *image, const struct fs_file *newe
 enum successor_kind save_successor(const struct image *image, const struct fs_file *newest)
 {
     const struct open_file *file = image->node->open;
-    /* This mount has written every version after own_first up to own_last. That does not count for
-     * the late output of orphans, which must not replace a later rewrite even of this host. */
+    /* This mount has written every version after own_first up to own_last, so is_own means that no
+     * other host has saved since the image's base. That is not enough for the late output of
+     * orphans, which must not replace a later rewrite even by this host. */
     bool is_own = file->own_last >= newest->origin && image->file.mod_revision >= file->own_first;
     if (newest->mod_revision <= image->file.mod_revision || newest->origin <= image->file.origin ||
         save_has_same_content(image, newest) || (is_own && !image->orphans.have_outlived))

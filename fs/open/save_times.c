@@ -3,7 +3,7 @@
 #include "fs/open/handles.h"
 
 /* The largest tolerated difference between this host's clock and the leader's. A folder can have
- * files with times of both, so make(1) can misjudge their order by this much. */
+ * files with times from both clocks, so make(1) can misjudge their order by this much. */
 #define CLOCK_OFFSET_MAX_NS (5 * NS_PER_S)
 
 /* Returns true if the save makes the very version whose times were shown. */

@@ -11,9 +11,13 @@
 
 /* ---- the handles of a process ---- */
 
-/* Returns how likely a process with several handles means image. From the highest: unsaved changes;
- * a truncation that was replaced, or a bare one that is no rewrite; the coherent image; any
- * other. */
+/* Returns how likely it is that a call of a process with several handles is for image:
+ *
+ *     3   it has unsaved changes
+ *     2   it has only a truncation that was replaced, or it is bare and no rewrite
+ *     1   it is the coherent image
+ *     0   any other
+ */
 static int rank(const struct image *image)
 {
     if (!image_is_dirty(image))
@@ -29,10 +33,10 @@ static bool is_opening_elsewhere(const struct handle *handle, pid_t thread)
     return handle->state == HANDLE_OPENING && !handle->readable && handle->caller.thread != thread;
 }
 
-/* Returns true if the call is more likely for handle than for best. descriptor is that of the call,
- * or -1. The first criterion that differs decides, and the later open wins a tie. Of two readers of
- * one image, the one that is further from following is the safer guess: the other may be shown an
- * empty file. */
+/* Returns true if the call is more likely for handle than for best. descriptor is the descriptor
+ * number of the call, or -1. The first criterion that differs decides, and the later open wins a
+ * tie. Of two readers of one image, the reader that is less close to being a follower is the safer
+ * guess, because a follower may be shown an empty file (catch_up.h). */
 static bool is_likelier(const struct handle *handle, const struct handle *best, pid_t thread,
                         int descriptor)
 {
@@ -60,8 +64,9 @@ static struct handle *find_own(const struct node *node, pid_t thread, int descri
     return best;
 }
 
-/* A rewrite that has nothing to save gives way to later changes of this host. Under a lock, one
- * that has only truncated does too. */
+/* Returns true if handle shows a private rewrite that a GETATTR should still describe. A rewrite
+ * that has nothing to save stops counting once this host locks the file or saves a later change. A
+ * rewrite that has only truncated stops counting once a save under a lock has overtaken it. */
 static bool is_rewriting(const struct handle *handle)
 {
     const struct image *image = handle->image;
@@ -73,7 +78,9 @@ static bool is_rewriting(const struct handle *handle)
     return !coherence_has_overtaken(image);
 }
 
-/* A reader shows a rewrite if it was a holder's, or the file was removed. */
+/* Returns true unless handle writes to a private rewrite of an existing file. A handle that only
+ * reads can show a rewrite too: if the rewrite was made under a lock that the handle had joined, or
+ * if the file was removed. */
 static bool is_not_rewriting(const struct handle *handle)
 {
     return !image_is_apart(handle->image) || !handle->writable || handle->image->removed;
@@ -98,7 +105,9 @@ struct handle *shown_staging_handle(const struct node *node, pid_t thread)
 
 /* ---- the call ---- */
 
-/* The kernel may still reach the node by a cached name, if this host has made the newer version. */
+/* Returns true if this host has saved a newer version than handle shows. The kernel may then still
+ * reach the handle's node by a cached name, and such a call by name must not get the old
+ * version. */
 static bool is_superseded(const struct handle *handle)
 {
     const struct image *image = handle->image;
@@ -148,7 +157,8 @@ bool shown_note_reader(struct fs_op *op, struct handle *handle, op_step step)
     return false;
 }
 
-/* Maps and locks work best with one node, and their users do not follow a file. */
+/* A node that has pages, or whose file is locked, is not split. Maps and locks work best with one
+ * node, and programs that use them do not follow a file as tail -f does. */
 bool shown_needs_own_node(const struct fs_op *op)
 {
     const struct fs *fs = op->task.fs;
@@ -165,8 +175,9 @@ bool shown_needs_own_node(const struct fs_op *op)
     return false;
 }
 
-/* Notes that the open(2) calls of the thread have returned; see find_fresh in handle_attr.c. Most
- * libraries call fstat(2) right after an open with O_TRUNC, which spares reading /proc. */
+/* Notes that the thread has sent a GETATTR, so its earlier open(2) calls have returned; see
+ * find_fresh in handle_attr.c. Most libraries call fstat(2) right after an open with O_TRUNC. So
+ * the first GETATTR after such an open is taken for that call, which saves a read of /proc. */
 static void note_opened(struct fs_op *op)
 {
     pid_t thread = op->request.pid;
@@ -183,8 +194,9 @@ static void note_opened(struct fs_op *op)
     }
 }
 
-/* Guesses whether an fstat(2) is for the reader. If both are likely, the larger size is the safer
- * one: with a size that is too small, either would silently drop the end of its content. */
+/* Guesses whether an fstat(2) is for reader rather than for rewriter. If both are likely, the
+ * handle with the larger size is the safer guess: with a size that is too small, the program would
+ * silently drop the end of the content, whichever handle it meant. */
 static bool is_reader_likelier(const struct handle *reader, const struct handle *rewriter)
 {
     if (reader->number > rewriter->number)
@@ -224,7 +236,9 @@ static bool may_have_inherited_reader(const struct fs_op *op, const struct image
     return false;
 }
 
-/* Returns the rewrite that op describes by an inherited descriptor, or NULL. */
+/* Returns the rewrite that op is for, if the caller has not opened it but has inherited a
+ * descriptor of it; otherwise NULL. own is the likeliest handle that the caller has opened, or
+ * NULL. */
 static struct image *find_inherited(const struct fs_op *op, const struct handle *own)
 {
     if (op->call.kind == CALL_STAT_WRITER)
@@ -305,8 +319,9 @@ static struct choice choose(const struct fs_op *op)
     return choice;
 }
 
-/* Returns true if the name leads to a newer version, and no rewrite is under way. Until then, an
- * invisible caller may be any program. */
+/* Returns true if the GETATTR of an invisible caller at this node can only be for the reader
+ * handle: the file's name leads to a newer version, at another node, and no rewrite is under way.
+ * Otherwise the caller may be any program. */
 static bool is_left_to_reader(const struct handle *handle)
 {
     LIST_FOR_EACH(link, &handle->node->open->images) {
@@ -350,7 +365,8 @@ bool shown_attr(struct fs_op *op, struct stat *ret)
     if (!choice.image)
         return false;
     image_attr(choice.image, ret);
-    /* The kernel stores the count, and ends a file's watches at its last close only if that is 0. */
+    /* The file has been removed. The kernel stores the link count of the response, and ends the
+     * inotify watches of a file at its last close only if that count is 0. */
     if (op->node->has_ended || op->node->is_end_reported)
         ret->st_nlink = 0;
     revalidate_show_alias(op, choice.handle ? choice.handle->alias : 0, ret);

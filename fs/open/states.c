@@ -4,7 +4,9 @@
 #include "proto/base/hash.h"
 
 #define BIT(state) (1U << (state))
-#define VALIDATED_HANDLES_MAX 256 /* of one image; otherwise opening many takes quadratic time */
+/* At most so many handles of an image, and images of a file, are validated. Otherwise opening many
+ * would take quadratic time. */
+#define VALIDATED_HANDLES_MAX 256
 
 /* ---- transitions: from each state to these ---- */
 
@@ -43,7 +45,7 @@ static const unsigned reading_moves[] = {
     [READING_STUCK] = AFTER_DATA | BIT(READING_FOLLOWING),
 };
 
-/* Returns true if to is another state than from. */
+/* Aborts unless the table moves allows the transition. Returns true if the state changes. */
 static bool check_move(const unsigned *moves, unsigned from, unsigned to, struct record *record)
 {
     CHECK(from == to || moves[from] & BIT(to));

@@ -6,13 +6,14 @@
 
 #include "fs/open/handles.h"
 
-/* Entering the current state does nothing. */
+/* For all four functions, entering the current state does nothing. */
 void image_enter(struct image *image, enum image_state state);
 void image_enter_truncation(struct image *image, enum image_truncation truncation);
 void handle_enter(struct handle *handle, enum handle_state state);
 void handle_enter_reading(struct handle *handle, enum handle_reading reading);
 
-/* Notes a request that shows that the open(2) of handle has returned. */
+/* Notes a request that proves that the open(2) of handle has returned, so that no O_TRUNC can
+ * follow. This ends the state HANDLE_OPENING. */
 void handle_note_use(struct handle *handle);
 
 /* Checks the invariants of file, its images and its handles. Call it between requests. */

@@ -83,7 +83,8 @@ static void next_of_node(struct turns *turns, const struct node *node)
     }
 }
 
-/* A save that ends at once calls this again: then the loop that began it goes on. */
+/* Starts waiting large saves while there is capacity. A save that ends at once calls this function
+ * recursively. The inner call does nothing, and the loop of the outer call continues. */
 static void next_large(struct turns *turns)
 {
     if (turns->is_starting)

@@ -26,8 +26,9 @@ static struct descriptors_query query_for(const struct handle *handle)
                                       .is_thorough = true};
 }
 
-/* Counts the other handles that process has opened in the same way, so that /proc does not tell
- * them from handle. With only_unclosed, only those of which it certainly has a descriptor. */
+/* Counts the other handles of the file that process has opened with the same access mode. In /proc,
+ * their descriptors look like those of handle. With only_unclosed, counts only the handles that
+ * process has never closed, and of which it therefore certainly has a descriptor. */
 static unsigned count_own(const struct handle *handle, pid_t process, bool only_unclosed)
 {
     unsigned count = 0;
@@ -65,9 +66,9 @@ static bool has_other_writers(const struct handle *handle)
     return false;
 }
 
-/* Records the descriptors of the file that the opener had before this open, so that its close does
- * not take them for duplicates. The new one does not exist yet, because open(2) has not
- * returned. */
+/* Records the descriptors of the file that the opener had before this open, so that a later close
+ * does not take them for duplicates of the new descriptor. The new descriptor does not exist yet,
+ * because open(2) has not returned. */
 static void count_earlier_descriptors(struct handle *handle)
 {
     struct descriptors_query query = query_for(handle);
@@ -142,10 +143,12 @@ static void report(const struct descent *descent, pid_t process, enum user_evide
     buf_append(descent->found, bytes_of(&user, sizeof user));
 }
 
-/* Reports child if it has the file, or may have it. Returns true if that is certain.
+/* Reports child if it has the file, or may have it. Returns true if it certainly has the file.
  *
- * A child that is moving the descriptor can slip through one search. It cannot close a second one,
- * because its FLUSH waits. */
+ * The search runs twice. A child that moves its descriptor to a number that has already been read
+ * slips through the first search. It cannot close a second descriptor, because it waits for the
+ * response to the FLUSH of its first close.
+ */
 static bool examine_child(const struct descent *descent, pid_t child)
 {
     struct process_door *door = door_of(descent->handle);
@@ -157,7 +160,7 @@ static bool examine_child(const struct descent *descent, pid_t child)
         bool has_file = found.count >= query.enough;
         if (!has_file && !found.refused)
             continue;
-        /* a helper that the script has ended on its way out */
+        /* A helper that the script has killed before its own exit does not become a user. */
         if (door->is_killed(door, child) == PROC_YES)
             return false;
         report(descent, child, has_file ? EVIDENCE_CERTAIN : EVIDENCE_DOUBTFUL, found.number);
@@ -166,8 +169,9 @@ static bool examine_child(const struct descent *descent, pid_t child)
     return false;
 }
 
-/* Returns false if it may have missed some. A child that has closed the file may have passed it on,
- * and its own FLUSH may still wait. */
+/* Examines up to max descendants, and returns false if it may have missed some. Unless a child is a
+ * user or certainly has the file, its own children are examined too: it may have passed the file on
+ * and closed it, and the FLUSH of that close may not have been handled yet. */
 static bool examine_children(const struct descent *descent, size_t max)
 {
     struct process_door *door = door_of(descent->handle);
@@ -210,7 +214,8 @@ void user_search_descendants(const struct handle *handle, const struct closer *c
     if (examine_children(&descent, is_likely ? SHELL_DESCENDANTS_MAX : DESCENDANTS_MAX) ||
         !is_likely)
         return;
-    /* There are too many, or the kernel lists no children. Doubt would publish half a file. */
+    /* There are too many descendants, or the kernel does not list children. Reporting a doubtful
+     * user instead would publish half a file (verdict.h), so all processes are searched first. */
     if (door->each_process(examine_process, &descent) != PROC_YES)
         report(&descent, USER_UNKNOWN, EVIDENCE_DOUBTFUL, STDOUT_FILENO);
 }

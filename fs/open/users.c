@@ -194,10 +194,13 @@ void users_on_change(struct handle *handle, const struct fs_op *op)
         return;
     pid_t process = users_identify(handle, op);
     users_add(handle, process, EVIDENCE_CERTAIN)->role = USER_WRITER;
-    /* An orphan whose descendant writes was no leftover, but a part of the job. */
+    /* If the writer descends from an orphan, that orphan was no leftover, but a part of the job,
+     * and counts as a writer too. */
     for (struct user *orphan; (orphan = users_orphan_above(handle->image, process)) != NULL;) {
         orphan->role = USER_WRITER;
-        if (orphan == users_find(users, orphan->process)) /* it has passed this handle on */
+        /* The write proves only that the orphan has passed on this handle. It proves nothing about
+         * any other handle of which the orphan is a user. */
+        if (orphan == users_find(users, orphan->process))
             orphan->evidence = EVIDENCE_CERTAIN;
     }
     orphans_update(handle->image);

@@ -1,20 +1,23 @@
 /* The users of a handle: the processes whose close its save waits for.
  *
  * The kernel sends FLUSH for every close(2), also of a duplicate and in a child. RELEASE follows
- * the last one, but nobody waits for it. So the handle of a rewrite or of a new file has a set of
- * users, and the FLUSH of the last one saves. OPEN adds the opener, and WRITE the writer, unless it
- * writes pages. closing.h says how a close changes the set.
+ * the last close, but no program waits for RELEASE, so a save at that point could end after the
+ * command has returned. Therefore the handle of a rewrite or of a new file has a set of users, and
+ * the FLUSH of the last user saves. OPEN adds the opener. WRITE adds the writer, unless the kernel
+ * is writing back mapped pages. closing.h says how a close changes the set.
  *
  * The users of any other handle are the processes that have changed the file since their last
  * FLUSH.
  *
- * Invisible callers differ only in their lock owners, and OPEN has none. So the first one that uses
- * the handle stands for its invisible opener, as process 0. All others are USER_UNKNOWN.
+ * Invisible callers, which the daemon cannot find in /proc, can be told apart only by the lock
+ * owner in their requests, and an OPEN has none. So the first lock owner that uses the handle is
+ * taken for its invisible opener, and counts as process 0. All other invisible callers count as
+ * USER_UNKNOWN.
  *
  * Invariants
  *   - Only a handle that can write, and has not been refused, has users.
  *   - No close finishes a rewrite while one of its handles has a user.
- *   - A doubtful user delays no written data (verdict.h).
+ *   - A doubtful user does not delay the save of written data (verdict.h).
  *
  * Loop thread only.
  */
@@ -34,7 +37,7 @@ enum user_role {
     USER_WRITER, /* it has written, or was an orphan when its descendant wrote */
 };
 
-/* The numbers are stored. */
+/* The numeric values are stored for a restart (fs/restart/format.h). */
 enum user_evidence {
     EVIDENCE_CERTAIN,  /* it has the file, so a FLUSH will follow */
     EVIDENCE_DOUBTFUL, /* it may not have the file any more */
@@ -42,7 +45,7 @@ enum user_evidence {
 
 struct user {
     pid_t process;
-    int descriptor; /* where it had the file last */
+    int descriptor; /* the descriptor at which it was last seen to have the file */
     enum user_role role;
     enum user_evidence evidence;
     bool seems_older; /* by its id, it was started before the OPEN */
@@ -58,7 +61,7 @@ enum users_writers {
 enum users_opener {
     OPENER_HAS_NOT_CLOSED,
     OPENER_HAS_CLOSED,
-    OPENER_HAS_REDIRECTED, /* after the first one, the file was its standard output or error */
+    OPENER_HAS_REDIRECTED, /* after its first close, the file was its standard output or error */
     OPENER_MAY_BE_SHELL,   /* it has, or may have, another descriptor that a script can name */
 };
 
@@ -67,23 +70,32 @@ struct users {
     uint32_t count, capacity;
     enum users_writers writers;
     enum users_opener opener;
-    uint64_t writer;    /* the first one: its process, or else its lock owner */
-    pid_t changer;      /* the thread of the last change, while its process is a user; else 0 */
-    pid_t survivor;     /* its close shows that its killed child was not the last user; or 0 */
-    bool may_duplicate; /* the opener is no plain program (user_search.h) */
-    bool is_incomplete; /* a user that may have the file was removed */
+    uint64_t writer; /* the first writer: its process, or its lock owner if it is invisible */
+    pid_t changer;   /* the thread of the last change, while its process is a user; else 0 */
+    /* The parent of a killed process that was only assumed to be the last user; 0: none. A close by
+     * this parent cancels the interruption (closing.h). */
+    pid_t survivor;
+    bool may_duplicate;                      /* the opener is no plain program (user_search.h) */
+    bool is_incomplete;                      /* a user that may have the file was removed */
     bool is_closer_killed, is_closer_orphan; /* the process of the last FLUSH */
-    bool continues_rewrite;                  /* in place, together with the other such handles */
-    uint64_t refused_at_open;                /* descriptors of the opener (descriptors.h) */
-    uint64_t first_owner;                    /* the lock owner of an invisible opener; 0: unknown */
-    /* No process with an id up to last_process has inherited the handle, until ids are reused. */
+    /* The handle's mapped rewrite has been saved, and continues in place. Its save still waits for
+     * the users of the other handles with this flag (users_continue_in_place). */
+    bool continues_rewrite;
+    /* The opener's descriptors at the OPEN whose files /proc did not show, as a set of bits
+     * (fs/tree/descriptors.h). */
+    uint64_t refused_at_open;
+    uint64_t first_owner; /* the lock owner of an invisible opener; 0: unknown */
+    /* The process id that the kernel had assigned last at the OPEN. No process with an id up to
+     * this one has inherited the handle, until ids are reused. */
     pid_t last_process;
     int64_t opened_ms;
-    /* The opener had so many descriptors of other handles that count_unclosed in user_search.c
-     * misses. Each later FLUSH of another handle by the opener may have closed one. */
+    /* How many descriptors of other handles of the file the opener had at the OPEN, not counting
+     * those that count_unclosed in user_search.c finds. Each later FLUSH of another handle by the
+     * opener may have closed one of them. */
     uint32_t others;
-    /* open_file.closes when others was counted, plus the later FLUSHes that cannot have closed one
-     * of those descriptors. */
+    /* The value of open_file.closes when `others` was counted, plus the later FLUSHes that cannot
+     * have closed one of those descriptors. So open_file.closes minus this number is the most that
+     * can have been closed. */
     uint64_t closes;
 };
 
@@ -107,8 +119,8 @@ const struct user *users_of_image(const struct image *image);
 /* The kinds of users that the handles of an image have. */
 struct users_census {
     bool orphans;
-    bool certain, doubtful; /* others than orphans */
-    bool jobs; /* of those: processes that were started with the file, and have not written */
+    bool certain, doubtful; /* users with that evidence, not counting orphans */
+    bool jobs; /* users other than orphans that were started with the file, and have not written */
 };
 
 struct users_census users_count(const struct image *image);

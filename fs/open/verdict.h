@@ -10,7 +10,9 @@
  *     perhaps                   defer         save marked   defer
  *     no                        discard       save          save
  *
- * In doubt, a mere truncation waits, because every redirection begins with such a close.
+ * If the file is perhaps held and nothing has been written, the save waits. Every redirection
+ * begins with such a close: the shell opens the file, duplicates the descriptor, and closes the
+ * original.
  *
  * Pure. closing.h gathers the facts.
  */

@@ -5,7 +5,8 @@
 
 #include "fs/open/handles.h"
 
-#define CHECK_AGAIN_MS 1000 /* then a handle checks again for a quorum and for its folder */
+/* After so long, a WRITE checks again for a quorum and for its folder. */
+#define CHECK_AGAIN_MS 1000
 
 /* Checks the WRITE op through op->keep.file.handle. Returns true if it has taken op over: then op
  * is refused (refusal.h), or step follows with OK.
@@ -14,9 +15,10 @@
  *   ENOENT   the folder of a new file is gone
  */
 bool write_check(struct fs_op *op, op_step step);
-/* Returns true if another host has changed the file, and the WRITE op cannot be merged with that
- * (save.h), or if it is output to a file whose lock is lost (fs/lock/fence.h). It is then staged,
- * and refused with ESTALE, so that the conflict has its data too. */
+/* Returns true if the save of the WRITE op is bound to fail. Either another host has changed the
+ * file, and the WRITE cannot be merged with that change (save.h), or the WRITE is output to a file
+ * whose lock is lost (fs/lock/fence.h). The caller then still stages the WRITE before it refuses it
+ * with ESTALE, so that the conflict includes its data. */
 bool write_check_is_doomed(const struct fs_op *op);
 
 #endif
