@@ -47,6 +47,8 @@ finds cluster/raft/a.c '#include "cluster/node.h"' direction
 finds cluster/a.c '#include "cluster/raft/raft.h"\n#include "wal/wal.h"\n#include "mvcc/store.h"' ''
 finds cluster/a.c '#include "fs/op.h"' direction
 finds cluster/a.c '#include "mvcc/store_internal.h"' 'is for mvcc alone'
+finds fs/open/a.c '#include "fs/tree/state_internal.h"' 'is for fs/tree alone'
+finds fs/tree/a.c '#include "fs/tree/state_internal.h"' ''
 finds fs/op.c '#include "proto/kv.h"' ''
 finds fs/op.c '#include "cluster/node.h"' direction
 finds fs/op.c '#include "mvcc/store.h"' direction

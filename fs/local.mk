@@ -9,7 +9,7 @@ libfs_a_SOURCES += \
 	fs/tree/lookup_cache.c fs/tree/lookup_cache.h fs/tree/task.c fs/tree/task.h \
 	fs/tree/fs.c fs/tree/fs.h fs/tree/intent.c fs/tree/intent.h fs/tree/interrupt.c \
 	fs/tree/interrupt.h fs/tree/kernel.h \
-	fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
+	fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h fs/tree/state_internal.h \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
 	fs/tree/capability.c fs/tree/capability.h fs/tree/yama.c fs/tree/yama.h \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
@@ -25,7 +25,7 @@ libfs_a_SOURCES += \
 	fs/kernel/follow.c fs/kernel/follow.h fs/kernel/kernel_fuse.c \
 	fs/kernel/journal.c fs/kernel/journal.h fs/kernel/mount_error.c fs/kernel/mount_error.h \
 	fs/kernel/option_text.c fs/kernel/option_text.h fs/kernel/selinux.c fs/kernel/selinux.h \
-	fs/kernel/pager.c fs/kernel/pager.h fs/kernel/separate.c fs/kernel/separate.h \
+	fs/kernel/state_internal.h fs/kernel/pager.c fs/kernel/pager.h fs/kernel/separate.c fs/kernel/separate.h \
 	fs/kernel/notify.c fs/kernel/notify.h fs/kernel/remount.c fs/kernel/remount.h \
 	fs/kernel/aside.c fs/kernel/aside.h fs/kernel/local_events.c fs/kernel/local_events.h \
 	fs/kernel/notifier.c fs/kernel/notifier.h fs/kernel/replay_internal.h fs/kernel/replay_response.c \
@@ -55,7 +55,7 @@ libfs_a_SOURCES += \
 	fs/open/moves.c fs/open/moves.h \
 	fs/open/callers.c fs/open/callers.h fs/open/holders.c fs/open/holders.h fs/open/users.c fs/open/users.h \
 	fs/open/bypass.c fs/open/bypass.h \
-	fs/open/catch_up.h fs/open/rewrite.c fs/open/rewrite.h fs/open/shown.c fs/open/shown.h \
+	fs/open/catch_up.h fs/open/rewrite.c fs/open/rewrite.h fs/open/shown.c fs/open/shown.h fs/open/steps.h \
 	fs/open/revalidate.c fs/open/revalidate.h \
 	fs/open/save_merge.c fs/open/states.c fs/open/states.h fs/open/write_check.c fs/open/write_check.h \
 	fs/open/rescue.c fs/open/rescue.h fs/open/save_times.c fs/open/save_times.h \
@@ -75,14 +75,14 @@ libfs_a_SOURCES += \
 # special: .fs and .snapshot
 libfs_a_SOURCES += \
 	fs/special/control.c fs/special/control.h fs/special/partial.c fs/special/partial.h \
-	fs/special/past_access.c fs/special/past_access.h fs/special/snapshot.c fs/special/snapshot.h fs/special/stream.c fs/special/stream.h \
+	fs/special/past_access.c fs/special/past_access.h fs/special/snapshot.c fs/special/snapshot.h fs/special/stream.c fs/special/stream.h fs/special/state_internal.h \
 	fs/special/stream_lines.c \
 	fs/special/past_list.c fs/special/past_list.h fs/special/snapshot_pin.c fs/special/snapshot_pin.h \
 	fs/special/versions.c fs/special/versions.h
 
 # request: one family of requests a file
 libfs_a_SOURCES += \
-	fs/request/dir.c fs/request/dir.h \
+	fs/request/dir.c fs/request/dir.h fs/request/state_internal.h \
 	fs/request/dir_cache.c fs/request/dir_cache.h fs/request/dispatch.c fs/request/filesystem.c fs/request/filesystem.h \
 	fs/request/requests.h fs/request/make.c fs/request/make.h fs/request/op_attr.c fs/request/op_dir.c \
 	fs/request/op_file.c fs/request/op_link.c fs/request/op_open.c fs/request/op_lookup.c fs/request/op_rename.c

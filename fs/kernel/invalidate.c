@@ -2,10 +2,12 @@
 
 #include "fs/kernel/local_events.h"
 #include "fs/kernel/notify.h"
+#include "fs/kernel/state_internal.h"
 #include "fs/tree/cache.h"
 #include "fs/tree/lookup_cache.h"
 #include "fs/tree/task.h"
 #include "fs/tree/unfinished.h"
+#include "proto/base/mem.h"
 #include "proto/history.h"
 
 static void forget_name(struct fs *fs, const struct node *node)
@@ -37,10 +39,10 @@ static struct node *leaf_of(struct fs *fs, struct node *parent, struct bytes com
  * of a replacement moves one file away, and brings the other back. */
 static bool is_moving(const struct fs *fs, const struct kv_changed *changed)
 {
-    const struct bytes sides[] = {buf_bytes(&fs->moving.from), buf_bytes(&fs->moving.to)};
-    bool is_refill = changed->changes & KV_CHANGED_CREATED && !fs->moving.is_exchange &&
+    const struct bytes sides[] = {buf_bytes(&fs->kernel_state->moving.from), buf_bytes(&fs->kernel_state->moving.to)};
+    bool is_refill = changed->changes & KV_CHANGED_CREATED && !fs->kernel_state->moving.is_exchange &&
                      bytes_equal(changed->key, sides[0]);
-    if (fs->moving.revision != changed->revision || is_refill)
+    if (fs->kernel_state->moving.revision != changed->revision || is_refill)
         return false;
     for (size_t i = 0; i < ARRAY_COUNT(sides); i++)
         if (bytes_starts_with(changed->key, sides[i]) &&
@@ -92,7 +94,7 @@ static bool is_older(const struct node *node, kv_rev revision)
 static bool is_replacement(const struct fs *fs, const struct kv_changed *changed)
 {
     return changed->changes & KV_CHANGED_DELETED ||
-           (changed->changes & KV_CHANGED_CREATED && changed->revision == fs->moving.revision);
+           (changed->changes & KV_CHANGED_CREATED && changed->revision == fs->kernel_state->moving.revision);
 }
 
 /* One component on the way down to the changed key: the last one, or a directory above it. */
@@ -169,7 +171,7 @@ static void walk_from(struct fs *fs, const struct kv_changed *changed, size_t to
     else if (node && is_name_changed)
         node->unlinked_ms = fs_now_ms();
     if (node && is_name_changed)
-        node_set_deleted(node, !is_moving(fs, changed) && changed->revision != fs->left_revision);
+        node_set_deleted(node, !is_moving(fs, changed) && changed->revision != fs->kernel_state->left_revision);
     if (changed->may_be_rename && (is_last || is_name_changed))
         node_displace(&fs->nodes, node);
     step_changed(fs, &place, top, changed);
@@ -226,7 +228,7 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
     struct fs *fs = container_of(observer, struct fs, observer);
     if (changed->changes & KV_CHANGED_LOCK) {
         if (!changed->own)
-            fs->lock_changed(fs, changed->key);
+            fs->hooks.lock_changed(fs, changed->key);
         return;
     }
     cache_on_change(fs);
@@ -299,7 +301,7 @@ static void note_left(struct fs *fs, struct bytes key, kv_rev revision)
     bool is_inside = bytes_starts_with(key, fs->layout.prefix);
     if (!is_inside && !history_is_within(fs->layout.prefix, key))
         return;
-    fs->left_revision = revision;
+    fs->kernel_state->left_revision = revision;
     node_displace(&fs->nodes, is_inside ? place_of(fs, key).node : fs->nodes.root);
 }
 
@@ -314,13 +316,13 @@ static void on_moved(struct kv_observer *observer, const struct kv_move *move, k
             note_left(fs, move->to, revision);
         return;                         /* to or from outside: a name that came, or one that went */
     }
-    bool is_followed = revision <= fs->moved_before;
+    bool is_followed = revision <= fs->kernel_state->moved_before;
     if (!is_followed)
-        fs->renamed(fs, move, revision);
-    fs->moving.revision = revision;
-    fs->moving.is_exchange = move->exchange;
-    buf_assign(&fs->moving.from, move->from);
-    buf_assign(&fs->moving.to, move->to);
+        fs->hooks.renamed(fs, move, revision);
+    fs->kernel_state->moving.revision = revision;
+    fs->kernel_state->moving.is_exchange = move->exchange;
+    buf_assign(&fs->kernel_state->moving.from, move->from);
+    buf_assign(&fs->kernel_state->moving.to, move->to);
     if (own) {
         fs->own_revision = revision;
         if (!move->exchange)
@@ -350,12 +352,12 @@ static void on_reset(struct kv_observer *observer)
     kv_status_get(fs->kv, &status);
     fs->changed_revision = fs->own_revision = status.revision;
     if (fs->moved_revision > status.revision) /* a client mount has adopted an older state */
-        fs->moved_revision = fs->moved_before = 0;
+        fs->moved_revision = fs->kernel_state->moved_before = 0;
     fs->layout.is_guarded = status.is_guarded;
     fs->layout.cluster_id = status.origin_id;       /* a joiner learns it with its first store */
     lookup_cache_clear(fs);
     cache_on_change(fs);
-    fs->lock_changed(fs, BYTES_EMPTY);
+    fs->hooks.lock_changed(fs, BYTES_EMPTY);
     unfinished_rescan(fs);
     notify_everything(fs);
 }
@@ -381,8 +383,19 @@ void invalidate_stop(struct fs *fs)
         kv_observe(fs->kv, NULL);
 }
 
+void invalidate_init(struct fs *fs)
+{
+    fs->kernel_state = mem_xzalloc(sizeof *fs->kernel_state);
+}
+
+void invalidate_resume(struct fs *fs, kv_rev moved)
+{
+    fs->moved_revision = fs->kernel_state->moved_before = moved;
+}
+
 void invalidate_release(struct fs *fs)
 {
-    buf_release(&fs->moving.from);
-    buf_release(&fs->moving.to);
+    buf_release(&fs->kernel_state->moving.from);
+    buf_release(&fs->kernel_state->moving.to);
+    free(fs->kernel_state);
 }

@@ -1,5 +1,6 @@
 #include "fs/kernel/local_events.h"
 
+#include "fs/kernel/state_internal.h"
 #include "fs/tree/task.h"
 
 void local_events_on_request(const struct fs_op *op)
@@ -40,8 +41,8 @@ void local_events_on_changed(struct fs *fs, const struct notify_place *place, un
         return;
     if (node && may_have_shown_old_version(node)) {
         node->open->is_bypassed = false;
-        fs->bypassed_revision = fs->own_revision;
+        fs->kernel_state->bypassed_revision = fs->own_revision;
     }
-    if (fs->bypassed_revision == fs->own_revision)
+    if (fs->kernel_state->bypassed_revision == fs->own_revision)
         notify_saved(fs, &reported);
 }

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "fs/kernel/notifier.h"
+#include "fs/kernel/state_internal.h"
 #include "fs/tree/cache.h"
 #include "proto/base/mem.h"
 
@@ -47,19 +48,19 @@ enum err_code notify_open(struct fs *fs, struct err *err)
         free(notify);
         return code;
     }
-    fs->notify = notify;
+    fs->kernel_state->notify = notify;
     return ERR_OK;
 }
 
 void notify_close(struct fs *fs)
 {
-    struct notify *notify = fs->notify;
+    struct notify *notify = fs->kernel_state->notify;
     if (!notify)
         return;
     notifier_close(notify->notifier);
     replay_free(notify->replay);
     free(notify);
-    fs->notify = NULL;
+    fs->kernel_state->notify = NULL;
 }
 
 /* ---- the queue ---- */
@@ -107,20 +108,20 @@ void notify_everything(struct fs *fs)
 {
     const struct nodes *nodes = &fs->nodes;
     LIST_HEAD(everything);
-    if (!fs->notify)
+    if (!fs->kernel_state->notify)
         return;
     for (uint32_t slot = 0; slot < nodes->ids.slot_count; slot++) {
         struct node *node = nodes->ids.slots[slot].item;
         if (node && node->kind == NODE_LIVE && !node->removed && !is_blank_root(fs, node->id))
-            add_node(fs->notify, node, &everything);
+            add_node(fs->kernel_state->notify, node, &everything);
     }
-    notifier_replace(fs->notify->notifier, &everything);
+    notifier_replace(fs->kernel_state->notify->notifier, &everything);
     TRACE(fs->trace, "notify everything nodes=%zu", (size_t)nodes->ids.count);
 }
 
 static void push(struct fs *fs, struct item *item)
 {
-    struct notify *notify = fs->notify;
+    struct notify *notify = fs->kernel_state->notify;
     if (!notify) {                      /* nothing is mounted that could believe anything */
         free(item);
         return;
@@ -151,16 +152,16 @@ void notify_prune(struct fs *fs)
 {
     int64_t now_ms = fs_now_ms();
     struct buf ids = {0};
-    if (!fs->notify || now_ms - fs->notify->pruned_ms < PRUNE_PERIOD_MS)
+    if (!fs->kernel_state->notify || now_ms - fs->kernel_state->notify->pruned_ms < PRUNE_PERIOD_MS)
         return;
-    fs->notify->pruned_ms = now_ms;
+    fs->kernel_state->notify->pruned_ms = now_ms;
     for (uint32_t slot = 0; slot < fs->nodes.ids.slot_count; slot++) {
         const struct node *node = fs->nodes.ids.slots[slot].item;
         if (node && is_prunable(node, now_ms))
             buf_append(&ids, bytes_of(&node->id, sizeof node->id));
     }
     if (ids.size)
-        (void)notifier_give(fs->notify->notifier, notifier_item_new(ITEM_PRUNE, 0, 0, buf_bytes(&ids)));
+        (void)notifier_give(fs->kernel_state->notify->notifier, notifier_item_new(ITEM_PRUNE, 0, 0, buf_bytes(&ids)));
     buf_release(&ids);
 }
 
@@ -253,7 +254,7 @@ static bool is_exposed_folder(const struct notify_place *place)
 
 static void push_at(struct fs *fs, const struct notify_place *place, unsigned changes, enum replay_origin origin)
 {
-    if (!fs->notify || !fs->notify->replay || !is_exposed(place))
+    if (!fs->kernel_state->notify || !fs->kernel_state->notify->replay || !is_exposed(place))
         return;
     struct item *item = change_new(fs, place, NULL);
     if (item) {
@@ -310,7 +311,7 @@ void notify_other_nodes(struct fs *fs, const struct notify_place *place, unsigne
 void notify_move(struct fs *fs, const struct notify_place *from, const struct notify_place *to,
                  bool is_exchange)
 {
-    if (!fs->notify || !fs->notify->replay || !(is_exposed(from) || is_exposed(to)))
+    if (!fs->kernel_state->notify || !fs->kernel_state->notify->replay || !(is_exposed(from) || is_exposed(to)))
         return;
     struct item *item = change_new(fs, from, to);
     if (item) {
@@ -335,13 +336,13 @@ void notify_move(struct fs *fs, const struct notify_place *from, const struct no
 /* What is believed for a moment alone needs no note. */
 bool notify_is_told(struct fs *fs)
 {
-    struct notify *notify = fs->notify;
+    struct notify *notify = fs->kernel_state->notify;
     return !notify || !cache_may_believe_names(fs) || !notifier_is_invalidating(notify->notifier);
 }
 
 void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context), void *context)
 {
-    struct notify *notify = fs->notify;
+    struct notify *notify = fs->kernel_state->notify;
     if (!notify) {
         settled(context);
         return;
@@ -354,15 +355,15 @@ void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context),
 
 /* ---- for the next daemon ---- */
 
-void notify_set_past(struct fs *fs, kv_rev revision) { notifier_set_past(fs->notify->notifier, revision); }
+void notify_set_past(struct fs *fs, kv_rev revision) { notifier_set_past(fs->kernel_state->notify->notifier, revision); }
 
-kv_rev notify_first_untold(struct fs *fs) { return notifier_oldest_revision(fs->notify->notifier); }
+kv_rev notify_first_untold(struct fs *fs) { return notifier_oldest_revision(fs->kernel_state->notify->notifier); }
 
-void notify_pause(struct fs *fs, bool pauses) { notifier_pause(fs->notify->notifier, pauses); }
+void notify_pause(struct fs *fs, bool pauses) { notifier_pause(fs->kernel_state->notify->notifier, pauses); }
 
-bool notify_is_paused(struct fs *fs) { return notifier_is_paused(fs->notify->notifier); }
+bool notify_is_paused(struct fs *fs) { return notifier_is_paused(fs->kernel_state->notify->notifier); }
 
-pid_t notify_thread(const struct fs *fs) { return notifier_thread(fs->notify->notifier); }
+pid_t notify_thread(const struct fs *fs) { return notifier_thread(fs->kernel_state->notify->notifier); }
 
 /* ---- OPENs that wait ---- */
 
@@ -412,8 +413,8 @@ bool notify_await(struct fs_op *op, op_step step)
     if (!fs_caches_local_names(fs) || op->task.is_replay || !fs->loop->post || fs->stopping || notify_is_told(fs))
         return false;
     op->step = step;
-    op_park(op, &fs->notify->for_next_round, await_cancel);
-    round_begin(fs->notify);
+    op_park(op, &fs->kernel_state->notify->for_next_round, await_cancel);
+    round_begin(fs->kernel_state->notify);
     return true;
 }
 
@@ -434,6 +435,6 @@ bool notify_name_of(const struct node *node, uint8_t room[NAME_SIZE_MAX], struct
 
 bool notify_take(struct fs_op *op)
 {
-    struct notify *notify = op->task.fs->notify;
+    struct notify *notify = op->task.fs->kernel_state->notify;
     return notify && notify->replay && replay_take(notify->replay, op);
 }

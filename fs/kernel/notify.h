@@ -8,7 +8,7 @@
 
 #include "fs/tree/op.h"
 
-enum err_code notify_open(struct fs *fs, struct err *err) MUST_USE;     /* sets fs->notify */
+enum err_code notify_open(struct fs *fs, struct err *err) MUST_USE;
 void notify_close(struct fs *fs);       /* after kernel_abort or the unmount; joins the thread */
 
 /* Queued; coalesced where they repeat. name is the encoded file name; borrowed. */

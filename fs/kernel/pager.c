@@ -167,7 +167,8 @@ static bool finish_item(struct pager *pager, const struct item *item, bool has_r
     if (item->has_size && inode->size == atomic_load(&item->size))
         inode->is_size_certain = true;
     bool was_reached = atomic_load(&item->size) != UINT64_MAX;
-    if (item->actions & PAGER_SIZE && !was_reached && pager->fs->inode_attr(item->node, &attr))
+    if (item->actions & PAGER_SIZE && !was_reached &&
+        pager->fs->hooks.inode_attr(item->node, &attr))
         is_done = is_done && (uint64_t)attr.st_size == inode->size;
     record_touch(&item->node->record);
     node_unref(&pager->fs->nodes, item->node);
@@ -294,7 +295,7 @@ static void answer_attr(struct fs_op *op, struct item *item)
 {
     struct node *node = item->node;
     struct stat attr = node->told.attr;
-    if (!op->task.fs->inode_attr(node, &attr))
+    if (!op->task.fs->hooks.inode_attr(node, &attr))
         attr.st_size = (off_t)node->inode.size;
     atomic_store(&item->size, (uint64_t)attr.st_size);
     if (op->request.kind == KERNEL_LOOKUP)

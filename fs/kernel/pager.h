@@ -25,7 +25,7 @@
 #define PAGER_JOBS_MAX 64 /* threads; further jobs wait */
 
 enum pager_action {
-    PAGER_SIZE = 1 << 0,       /* set the size to that of fs->inode_attr */
+    PAGER_SIZE = 1 << 0,       /* set the size to that of fs->hooks.inode_attr */
     PAGER_WRITE_BACK = 1 << 1, /* keeps the pages; takes the inode's lock */
     PAGER_DROP = 1 << 2,       /* writes back dirty pages first */
 };

@@ -290,7 +290,7 @@ static void on_lease(struct mount_lease *lease, enum err_code code)
 static bool needs_lease(struct mount_lease *lease)
 {
     const struct fs_locks_table *table = container_of(lease, struct fs_locks_table, lease);
-    return table->fs->stopping ? table->fs->is_saving(table->fs) : table->files.count > 0;
+    return table->fs->stopping ? table->fs->hooks.is_saving(table->fs) : table->files.count > 0;
 }
 
 /* ---- life ---- */
@@ -307,9 +307,9 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     list_init(&table->shared);
     list_init(&table->lock_files);
     fs_timer_init(&table->alone, on_alone);
-    fs->lock_changed = on_changed;
-    fs->locks_through = locks_through;
-    fs->is_write_locked = is_write_locked;
+    fs->hooks.lock_changed = on_changed;
+    fs->hooks.locks_through = locks_through;
+    fs->hooks.is_write_locked = is_write_locked;
     fence_open(fs);
     return ERR_OK;
 }

@@ -5,6 +5,7 @@
 #include "fs/open/catch_up.h"
 #include "fs/open/inode.h"
 #include "fs/open/states.h"
+#include "fs/open/steps.h"
 #include "proto/base/check.h"
 
 #define READ_SAVES_MAX 2 /* one that was running, and one of what was staged meanwhile */
@@ -120,15 +121,15 @@ bool order_await_position(struct fs_op *op, struct image *image, op_step step, u
     *ret_end = UINT64_MAX;
     if (inode_is_page_read(op) || offset + op->request.size <= saved ||
         !has_floating_appends(image) || fs_quorum_is_lost(op->task.fs) ||
-        (op->keep.file.saves && op->keep.file.revision == image->file.mod_revision))
+        (file_steps_of(op)->saves && file_steps_of(op)->revision == image->file.mod_revision))
         return false;
-    if (op->keep.file.saves >= READ_SAVES_MAX) {
+    if (file_steps_of(op)->saves >= READ_SAVES_MAX) {
         *ret_end = saved;
         return false;
     }
     /* A save that is already running may lack some appends, so a second wait may follow. */
-    op->keep.file.saves += save_is_running(&image->save) ? 1 : READ_SAVES_MAX;
-    op->keep.file.revision = image->file.mod_revision;
+    file_steps_of(op)->saves += save_is_running(&image->save) ? 1 : READ_SAVES_MAX;
+    file_steps_of(op)->revision = image->file.mod_revision;
     image_save(image, NULL, NULL);
     if (!save_is_running(&image->save))
         return false;

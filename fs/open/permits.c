@@ -68,9 +68,9 @@ bool permits_names(struct fs_op *op, struct node *directory, const struct stat *
 
 static void log_refusal(struct fs *fs, struct bytes key)
 {
-    if (fs_now_ms() < fs->next_refusal_log_ms)
+    if (fs_now_ms() < fs->handles->next_refusal_log_ms)
         return;
-    fs->next_refusal_log_ms = fs_now_ms() + REFUSAL_LOG_PAUSE_MS;
+    fs->handles->next_refusal_log_ms = fs_now_ms() + REFUSAL_LOG_PAUSE_MS;
     fs_say(
         fs, LOG_LEVEL_NOTICE,
         "the setting client_folders forbids creating, removing or renaming \"%.*s\": write to an "

@@ -188,7 +188,7 @@ void save_submit(struct image *image)
     const struct node *node = image->node;
     save_enter(save, SAVE_COMMITTING);
     tree_init(&tree, task);
-    if (!task->fs->fence(task->fs, &tree, node, node->parent, node_name(node))) {
+    if (!task->fs->hooks.fence(task->fs, &tree, node, node->parent, node_name(node))) {
         image->merge = MERGE_NEVER;
         save_end(image, ERR_CONFLICT);
         return;
@@ -379,7 +379,7 @@ void save_on_removed(struct image *image)
     const struct node *node = image->node;
     struct tree tree;
     tree_init(&tree, task);
-    bool is_held = task->fs->fence(task->fs, &tree, node, node->parent, node_name(node));
+    bool is_held = task->fs->hooks.fence(task->fs, &tree, node, node->parent, node_name(node));
     if (is_held && tree.compare_count)
         tree_submit(&tree, save_on_fence_checked);
     else

@@ -334,7 +334,7 @@ static bool is_left_to_reader(const struct handle *handle)
 
 static void on_call_known(struct fs_op *op, enum err_code code)
 {
-    op_step step = op->keep.shown;
+    op_step step = op->keep.step;
     if (!shown_prepare(op, step))
         step(op, code);
 }
@@ -343,7 +343,7 @@ bool shown_prepare(struct fs_op *op, op_step step)
 {
     CHECK(op->request.kind == KERNEL_GETATTR);
     note_opened(op);
-    op->keep.shown = step;
+    op->keep.step = step;
     if (!op->request.has_handle && depends_on_call(op) && callers_await_call(op, on_call_known))
         return true;
     if (is_by_name(op) && handle_await_commits(op, op->node, on_call_known))

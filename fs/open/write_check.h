@@ -8,7 +8,7 @@
 /* After so long, a WRITE checks again for a quorum and for its folder. */
 #define CHECK_AGAIN_MS 1000
 
-/* Checks the WRITE op through op->keep.file.handle. Returns true if it has taken op over: then op
+/* Checks the WRITE op through file_steps_of(op)->handle. Returns true if it has taken op over: then op
  * is refused (refusal.h), or step follows with OK.
  *
  *   EROFS    there is no quorum, or the feature level is held

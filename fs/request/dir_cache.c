@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "fs/request/state_internal.h"
 #include "proto/base/mem.h"
 
 #define SLOTS 16 /* of about 80 KiB each; more if files have large records */
@@ -29,9 +30,10 @@ void dir_cache_give(struct fs *fs, const struct fs_dir *dir, struct dir_chunk *c
 {
     if (!chunk->loaded || chunk->listing.epoch != fs->epoch || !can_be_kept(dir, chunk))
         return;
-    if (!fs->listings)
-        fs->listings = mem_xzalloc(sizeof(*fs->listings));
-    struct slot *slot = &fs->listings->slots[fs->listings->next++ % SLOTS];
+    if (!fs->request_state->listings)
+        fs->request_state->listings = mem_xzalloc(sizeof(*fs->request_state->listings));
+    struct slot *slot =
+        &fs->request_state->listings->slots[fs->request_state->listings->next++ % SLOTS];
     arena_release(&slot->listing.arena);
     buf_assign(&slot->directory, dir->directory);
     buf_assign(&slot->after, buf_bytes(&chunk->after));
@@ -43,8 +45,8 @@ void dir_cache_give(struct fs *fs, const struct fs_dir *dir, struct dir_chunk *c
 bool dir_cache_take(struct fs *fs, const struct fs_dir *dir, const struct dir_chunk *chunk,
                     struct dir_listing *ret)
 {
-    for (size_t i = 0; fs->listings && i < SLOTS && can_be_kept(dir, chunk); i++) {
-        struct slot *slot = &fs->listings->slots[i];
+    for (size_t i = 0; fs->request_state->listings && i < SLOTS && can_be_kept(dir, chunk); i++) {
+        struct slot *slot = &fs->request_state->listings->slots[i];
         if (slot->listing.epoch == fs->epoch &&
             bytes_equal(buf_bytes(&slot->directory), dir->directory) &&
             bytes_equal(buf_bytes(&slot->after), buf_bytes(&chunk->after))) {
@@ -58,11 +60,11 @@ bool dir_cache_take(struct fs *fs, const struct fs_dir *dir, const struct dir_ch
 
 void dir_cache_release(struct fs *fs)
 {
-    for (size_t i = 0; fs->listings && i < SLOTS; i++) {
-        arena_release(&fs->listings->slots[i].listing.arena);
-        buf_release(&fs->listings->slots[i].directory);
-        buf_release(&fs->listings->slots[i].after);
+    for (size_t i = 0; fs->request_state->listings && i < SLOTS; i++) {
+        arena_release(&fs->request_state->listings->slots[i].listing.arena);
+        buf_release(&fs->request_state->listings->slots[i].directory);
+        buf_release(&fs->request_state->listings->slots[i].after);
     }
-    free(fs->listings);
-    fs->listings = NULL;
+    free(fs->request_state->listings);
+    fs->request_state->listings = NULL;
 }

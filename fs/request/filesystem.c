@@ -14,6 +14,7 @@
 #include "fs/request/dir.h"
 #include "fs/request/dir_cache.h"
 #include "fs/request/requests.h"
+#include "fs/request/state_internal.h"
 #include "fs/special/control.h"
 #include "fs/special/stream.h"
 #include "fs/tree/cache.h"
@@ -64,16 +65,13 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     fs->kv = kv;
     fs->loop = loop;
     fs->trace = trace;
-    fs->dispatch = op_dispatch;
-    fs->author_of = process_author;
-    list_init(&fs->ops);
-    list_init(&fs->free_ops);
-    list_init(&fs->timers);
-    list_init(&fs->streams);
-    fs->texts = fs->stream_ids = fs->directories = IDS_ABOVE_32_BITS;
-    list_init(&fs->past.believed);
-    fs->epoch = 1;
-    nodes_init(&fs->nodes);
+    fs->hooks.dispatch = op_dispatch;
+    fs->hooks.author_of = process_author;
+    fs_tree_open(fs);
+    invalidate_init(fs);
+    control_init(fs);
+    fs->request_state = mem_xzalloc(sizeof *fs->request_state);
+    fs->request_state->directories = IDS_ABOVE_32_BITS;
     fs->layout = fs_options_layout(options);
     fs->layout.cluster_id = fs_status(fs)->origin_id;
     fs->layout.start = fs->status.clock;
@@ -89,7 +87,6 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
 static const struct mount_metrics *get_metrics(struct kv_observer *observer)
 {
     struct fs *fs = container_of(observer, struct fs, observer);
-    fs->metrics.requests_in_flight = fs->op_count;
     fs->metrics.conflicts = conflicts_count(fs);
     fs->metrics.conflicts_evicted = conflicts_evicted(fs);
     return &fs->metrics;
@@ -199,8 +196,7 @@ void fs_close(struct fs *fs)
         return;
     CHECK(list_is_empty(&fs->ops));
     pager_close(fs);
-    if (fs->notify)
-        notify_close(fs);
+    notify_close(fs);
     streams_close(fs);
     control_close(fs);
     if (fs->locks)
@@ -213,6 +209,7 @@ void fs_close(struct fs *fs)
     dir_cache_release(fs);
     lookup_cache_clear(fs);
     op_pool_release(fs);
-    nodes_release(&fs->nodes);
+    free(fs->request_state);
+    fs_tree_close(fs);
     free(fs);
 }

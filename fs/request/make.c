@@ -25,7 +25,7 @@ static void make_on_looked_up(struct fs_op *op, enum err_code code);
 void make_start(struct fs_op *op, enum meta_type type, mode_t mode, dev_t rdev, struct bytes value)
 {
     struct make *make = ARENA_NEW(&op->task.arena, struct make);
-    op->keep.make = make;
+    op->keep.pointer = make;
     make->type = type;
     make->mode = mode;
     make->rdev = rdev;
@@ -50,7 +50,7 @@ static void compare_absent(const struct fs_op *op, struct tree *tree, const stru
 
 static void make_again(struct fs_op *op, enum err_code code)
 {
-    struct make *make = op->keep.make;
+    struct make *make = op->keep.pointer;
     if (code != ERR_OK) {
         op_answer_code(op, code, true);
         return;
@@ -82,7 +82,7 @@ static void make_again(struct fs_op *op, enum err_code code)
 
 static void make_answer(struct fs_op *op)
 {
-    struct make *make = op->keep.make;
+    struct make *make = op->keep.pointer;
     struct fs *fs = op->task.fs;
     const struct kv_item *item = tree_item(&op->task, make->read);
     CHECK(item != NULL);

@@ -178,7 +178,7 @@ void records_touch_all(struct restart *restart)
     record_touch(&fs->handles->estale_record);
     touch_items(&fs->nodes.ids, offsetof(struct node, record));
     touch_items(&fs->handles->ids, offsetof(struct handle, record));
-    touch_items(&fs->directories, offsetof(struct fs_dir, record));
+    touch_items(dirs_ids(fs), offsetof(struct fs_dir, record));
     LIST_FOR_EACH(link, &fs->handles->images)
         record_touch(&container_of(link, struct image, all)->record);
     LIST_FOR_EACH(link, &fs->locks->all)

@@ -10,6 +10,7 @@
 #include "fs/lock/table.h"
 #include "fs/open/conflict.h"
 #include "fs/open/inode.h"
+#include "fs/request/dir.h"
 #include "fs/special/control.h"
 #include "proto/base/libc.h"
 
@@ -292,7 +293,7 @@ static bool take_by_handle(struct fs_op *op)
     enum kernel_kind kind = op->request.kind;
     if (kind == KERNEL_READDIR || kind == KERNEL_READDIRPLUS || kind == KERNEL_RELEASEDIR ||
         kind == KERNEL_FSYNCDIR)
-        return !ids_find(&op->task.fs->directories, op->request.handle) && take_lost_other(op);
+        return !ids_find(dirs_ids(op->task.fs), op->request.handle) && take_lost_other(op);
     if (op->node->kind == NODE_CONTROL_FILE)
         return !control_has_handle(op) && take_lost_other(op);
     const struct handle *handle = handle_of(op);

@@ -55,7 +55,7 @@ void lost_note_handle(struct node *node, int flags);
  * handles of this one give EIO. It may be called at any time. */
 void lost_pages(struct fs *fs, struct node *node);
 
-/* Implements fs->is_incomplete. lost_take checks a rename by its names, but a rename of another
+/* Implements fs->hooks.is_incomplete. lost_take checks a rename by its names, but a rename of another
  * hard link learns only later which file it moves, and then calls this. */
 bool lost_is_incomplete(struct fs *fs, uint64_t ino);
 /* Responds to op, and returns true, if it needs what is lost. */

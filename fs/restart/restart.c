@@ -5,12 +5,16 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "fs/kernel/invalidate.h"
 #include "fs/kernel/invisible.h"
 #include "fs/kernel/notify.h"
+#include "fs/request/dir.h"
 #include "fs/restart/carry.h"
 #include "fs/restart/load.h"
 #include "fs/restart/lost.h"
+#include "fs/special/control.h"
 #include "fs/special/stream.h"
+#include "fs/tree/cache.h"
 #include "proto/base/mem.h"
 
 /* The time between two updates of state.told. After a crash, watchers may get the events of this
@@ -26,9 +30,9 @@ static void update_state(struct restart *restart)
     state->moved = fs->moved_revision;
     state->node_ids = ids_reserved(&fs->nodes.ids);
     state->handle_ids = ids_reserved(&fs->handles->ids);
-    state->directory_ids = ids_reserved(&fs->directories);
-    state->text_ids = ids_reserved(&fs->texts);
-    state->stream_ids = ids_reserved(&fs->stream_ids);
+    state->directory_ids = ids_reserved(dirs_ids(fs));
+    state->text_ids = ids_reserved(control_text_ids(fs));
+    state->stream_ids = ids_reserved(streams_ids(fs));
     state->has_invisible_callers = fs->has_invisible_callers;
     if (state->moved != old.moved || state->node_ids != old.node_ids ||
         state->handle_ids != old.handle_ids || state->directory_ids != old.directory_ids ||
@@ -220,8 +224,8 @@ void restart_open(struct fs *fs, const struct restart_calls *calls)
     struct restart *restart = fs->restart = mem_xzalloc(sizeof(*restart));
     restart->fs = fs;
     restart->calls = *calls;
-    restart->dispatch = fs->dispatch;
-    fs->dispatch = dispatch;
+    restart->dispatch = fs->hooks.dispatch;
+    fs->hooks.dispatch = dispatch;
     record_init(&restart->state_record, &fs->nodes.records, RECORD_MOUNT);
     record_init(&restart->facts_record, &fs->nodes.records, RECORD_CONNECTION);
     fs_timer_init(&restart->told_timer, on_told_timer);
@@ -239,13 +243,13 @@ enum err_code restart_load(struct fs *fs, int fd, bool is_crash, struct err *err
         return code;
     }
     restart->is_loaded = true;
-    fs->is_incomplete = lost_is_incomplete;
+    fs->hooks.is_incomplete = lost_is_incomplete;
     restart->state = restart->previous;
     restart->facts.crashes += is_crash;
     restart->facts.upgrades += !is_crash;
-    fs->moved_revision = fs->moved_before = restart->previous.moved;
+    invalidate_resume(fs, restart->previous.moved);
     restart->heard = fs->changed_revision = restart->previous.told;
-    fs->names_believed_ms = fs_now_ms();
+    cache_resume(fs);
     if (restart->previous.has_invisible_callers)
         invisible_note(fs);
     return ERR_OK;

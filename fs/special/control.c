@@ -6,6 +6,7 @@
 
 #include "fs/kernel/notify.h"
 #include "fs/open/conflict.h"
+#include "fs/special/state_internal.h"
 #include "fs/special/stream.h"
 #include "fs/tree/cache.h"
 #include "proto/base/anchor.h"
@@ -58,8 +59,8 @@ static void status_text(struct fs *fs, uid_t uid, struct buf *ret)
         status_write(&to, &status, fs->options.data_path ? anchor_show(fs->options.data_path).text : NULL);
     status_write_format(&to, STATUS_MOUNT, "%s, reads %s, prefix \"%s\"", fs->options.mountpoint,
                         reads[fs->options.reads], fs->options.prefix);
-    status_write_format(&to, STATUS_REQUESTS, "%" PRIu64 ", %" PRIu64 " of them refused, %" PRIu32
-                        " in flight", fs->requests, fs->errors, fs->op_count);
+    status_write_format(&to, STATUS_REQUESTS, "%" PRIu64 ", %" PRIu64 " of them refused, %" PRIu64
+                        " in flight", fs->requests, fs->errors, fs->metrics.requests_in_flight);
     status_write_format(&to, STATUS_NODES, "%" PRIu32, fs->nodes.ids.count);
     status_write_conflicts(&to, conflicts_count(fs));
     if (conflicts_evicted(fs))
@@ -90,9 +91,9 @@ static void text_take(struct fs *fs, int file, uid_t uid)
 {
     if (!control_files[file].text)
         return;
-    buf_clear(&fs->control_texts[file]);
-    control_files[file].text(fs, uid, &fs->control_texts[file]);
-    fs->control_readers[file] = uid;
+    buf_clear(&fs->special_state->control_texts[file]);
+    control_files[file].text(fs, uid, &fs->special_state->control_texts[file]);
+    fs->special_state->control_readers[file] = uid;
 }
 
 /* ---- names ---- */
@@ -138,7 +139,7 @@ bool control_attr(const struct fs *fs, const struct node *node, struct stat *ret
     else
         layout_virtual(&fs->layout, CONTROL_INO + 1 + (uint64_t)node->control,
                        S_IFREG | control_files[node->control].mode,
-                       fs->control_texts[node->control].size,
+                       fs->special_state->control_texts[node->control].size,
                        fs->status.clock, ret);
     return true;
 }
@@ -276,7 +277,7 @@ struct text {
 
 static struct text *text_of(const struct fs_op *op)
 {
-    return ids_find(&op->task.fs->texts, op->request.handle);
+    return ids_find(&op->task.fs->special_state->texts, op->request.handle);
 }
 
 static struct text *text_new(struct fs *fs, struct buf given)
@@ -289,7 +290,7 @@ static struct text *text_new(struct fs *fs, struct buf given)
 
 static void text_free(struct fs *fs, struct text *text)
 {
-    ids_remove(&fs->texts, text->id);
+    ids_remove(&fs->special_state->texts, text->id);
     record_drop(&text->record);
     buf_release(&text->bytes);
     free(text);
@@ -300,7 +301,7 @@ static void text_answer(struct fs_op *op, struct buf given)
 {
     struct fs *fs = op->task.fs;
     struct text *text = text_new(fs, given);
-    text->id = ids_add(&fs->texts, text);
+    text->id = ids_add(&fs->special_state->texts, text);
     struct kernel_open answer = {.handle = text->id, .direct_io = true, .no_flush = true};
     if (!op_answer_open(op, &answer))
         text_free(fs, text);
@@ -329,22 +330,35 @@ static void text_open(struct fs_op *op)
     } else if (is_conflict(op->node)) {
         op_answer_errno(op, ENOENT);
     } else {
-        if (fs->control_readers[op->node->control] != op->request.uid)
+        if (fs->special_state->control_readers[op->node->control] != op->request.uid)
             text_take(fs, op->node->control, op->request.uid);
-        buf_assign(&text, buf_bytes(&fs->control_texts[op->node->control]));
+        buf_assign(&text, buf_bytes(&fs->special_state->control_texts[op->node->control]));
         text_answer(op, text);
     }
 }
 
 /* The kernel does not wait for its last RELEASEs when a mount ends. */
+struct ids *control_text_ids(const struct fs *fs)
+{
+    return &fs->special_state->texts;
+}
+
+void control_init(struct fs *fs)
+{
+    fs->special_state = mem_xzalloc(sizeof *fs->special_state);
+    list_init(&fs->special_state->streams);
+    fs->special_state->texts = fs->special_state->stream_ids = IDS_ABOVE_32_BITS;
+}
+
 void control_close(struct fs *fs)
 {
-    for (uint32_t slot = 0; slot < fs->texts.slot_count; slot++)
-        if (fs->texts.slots[slot].item)
-            text_free(fs, fs->texts.slots[slot].item);
-    ids_release(&fs->texts);
+    for (uint32_t slot = 0; slot < fs->special_state->texts.slot_count; slot++)
+        if (fs->special_state->texts.slots[slot].item)
+            text_free(fs, fs->special_state->texts.slots[slot].item);
+    ids_release(&fs->special_state->texts);
     for (int i = 0; i < FS_CONTROL_FILES; i++)
-        buf_release(&fs->control_texts[i]);
+        buf_release(&fs->special_state->control_texts[i]);
+    free(fs->special_state);
 }
 
 static void text_read(struct fs_op *op)
@@ -419,7 +433,7 @@ void control_nothing(struct fs_op *op) { op_answer_errno(op, 0); }
 
 bool control_has_handle(const struct fs_op *op)
 {
-    return ids_find(is_stream(op) ? &op->task.fs->stream_ids : &op->task.fs->texts,
+    return ids_find(is_stream(op) ? &op->task.fs->special_state->stream_ids : &op->task.fs->special_state->texts,
                     op->request.handle) != NULL;
 }
 
@@ -435,15 +449,15 @@ struct record *control_restore_text(struct fs *fs, struct cursor *from)
     struct text *text = text_new(fs, (struct buf){0});
     text->id = cursor_varint(from);
     buf_assign(&text->bytes, field_get_bytes(from));
-    ids_restore(&fs->texts, text->id, text);
+    ids_restore(&fs->special_state->texts, text->id, text);
     return &text->record;
 }
 
 void control_touch_texts(struct fs *fs)
 {
-    for (uint32_t slot = 0; slot < fs->texts.slot_count; slot++)
-        if (fs->texts.slots[slot].item)
-            record_touch(&((struct text *)fs->texts.slots[slot].item)->record);
+    for (uint32_t slot = 0; slot < fs->special_state->texts.slot_count; slot++)
+        if (fs->special_state->texts.slots[slot].item)
+            record_touch(&((struct text *)fs->special_state->texts.slots[slot].item)->record);
 }
 
 void control_resume(struct fs *fs)

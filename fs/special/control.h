@@ -42,7 +42,11 @@ void control_touch_texts(struct fs *fs);
 /* Takes the texts anew, for an OPEN whose LOOKUP an earlier daemon has answered. */
 void control_resume(struct fs *fs);
 
-/* What is still open goes with the filesystem. */
+/* Returns the table of the open control files other than streams, for a restart. */
+struct ids *control_text_ids(const struct fs *fs);
+/* Creates the state of this whole folder. */
+void control_init(struct fs *fs);
+/* Frees that state, after streams_close. What is still open goes with the filesystem. */
 void control_close(struct fs *fs);
 
 #endif

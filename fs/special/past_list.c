@@ -9,6 +9,7 @@
 #include "fs/open/image.h"
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
+#include "fs/special/state_internal.h"
 #include "fs/special/versions.h"
 #include "fs/tree/unfinished.h"
 #include "proto/base/mem.h"
@@ -65,7 +66,7 @@ static void load_versions(struct fs_op *op, kv_rev highest);
 
 static void finish(struct fs_op *op, enum err_code code)
 {
-    struct past_load *load = op->snapshot.load;
+    struct past_load *load = snapshot_of(op)->load;
     op_step step = load->step;
     if (code == ERR_OK) {
         past_list_release(load->ret);
@@ -130,10 +131,10 @@ static kv_rev end_of_version(const struct past_load *load)
 
 static void examine_on_permitted(struct fs_op *op, enum err_code code)
 {
-    struct past_load *load = op->snapshot.load;
+    struct past_load *load = snapshot_of(op)->load;
     /* A version that was private at first gets a second chance at its end (versions.h). */
     if (code == ERR_DENIED && op->node->kind == NODE_VERSIONS &&
-        op->snapshot.node->revision < end_of_version(load)) {
+        op->examined->revision < end_of_version(load)) {
         load->page.names[load->examined].text = NULL;
         examine_at(op, end_of_version(load));
         return;
@@ -162,9 +163,9 @@ static void describe(struct past_list *page, struct past_name *name, kv_rev revi
 
 static void examine_on_found(struct fs_op *op, enum err_code code)
 {
-    struct past_load *load = op->snapshot.load;
+    struct past_load *load = snapshot_of(op)->load;
     const struct fs_file *file = &op->task.file;
-    const struct node *node = op->snapshot.node;
+    const struct node *node = op->examined;
     bool is_folder = node_is_view(node);
     if (code == ERR_OK && !(is_folder ? S_ISDIR(file->attr.st_mode) : versions_include(file)))
         code = ERR_NOT_FOUND;
@@ -185,7 +186,7 @@ static void examine_on_found(struct fs_op *op, enum err_code code)
 
 static void examine_at(struct fs_op *op, kv_rev revision)
 {
-    const struct past_load *load = op->snapshot.load;
+    const struct past_load *load = snapshot_of(op)->load;
     const struct past_name *name = &load->page.names[load->examined];
     struct bytes pin = name->text ? bytes_of_text(name->text) : BYTES_EMPTY;
     op_look(op, snapshot_take_node(op, NODE_PAST, pin, revision), false, examine_on_found);
@@ -193,7 +194,7 @@ static void examine_at(struct fs_op *op, kv_rev revision)
 
 static void examine_next(struct fs_op *op)
 {
-    struct past_load *load = op->snapshot.load;
+    struct past_load *load = snapshot_of(op)->load;
     struct past_list *page = &load->page;
     arena_clear(&op->task.arena); /* any number of pages may have no name for this caller */
     if (load->examined < page->count) {
@@ -221,7 +222,7 @@ static int compare_names(const void *left, const void *right)
 /* Sorts the candidates, and drops duplicates and times that history does not reach. */
 static void examine_all(struct fs_op *op)
 {
-    struct past_load *load = op->snapshot.load;
+    struct past_load *load = snapshot_of(op)->load;
     struct past_list *page = &load->page;
     size_t count = 0;
     qsort(page->names, page->count, sizeof(*page->names), compare_names);
@@ -242,7 +243,7 @@ static void snapshots_on_pins(struct fs_op *op, enum err_code code)
         finish(op, code);
         return;
     }
-    struct past_list *page = &op->snapshot.load->page;
+    struct past_list *page = &snapshot_of(op)->load->page;
     const struct history_result *result = op->task.kv.history;
     for (size_t i = 0; i < result->count; i++) {
         const struct history_pin *pin = &result->pins[i];
@@ -261,7 +262,8 @@ static void snapshots_on_times(struct fs_op *op, enum err_code code)
     }
     const struct history_query query = {
         .kind = HISTORY_PINS, .scope = snapshot_scope(op), .serializable = true};
-    add_points(&op->snapshot.load->page, op->task.kv.history->points, op->task.kv.history->count);
+    add_points(&snapshot_of(op)->load->page, op->task.kv.history->points,
+               op->task.kv.history->count);
     if (past_access_allows_pins(op))
         snapshot_query(op, &query, snapshots_on_pins);
     else
@@ -274,7 +276,7 @@ static void snapshots_on_changes(struct fs_op *op, enum err_code code)
         finish(op, code);
         return;
     }
-    struct past_load *load = op->snapshot.load;
+    struct past_load *load = snapshot_of(op)->load;
     kv_time now = image_now();
     add_points(&load->page, op->task.kv.history->points, op->task.kv.history->count);
     for (int i = 0; i < PAST_LIST_HOURS; i++)
@@ -292,7 +294,7 @@ static void load_snapshots(struct fs_op *op)
 {
     const struct history_query query = {
         .kind = HISTORY_LOG, .scope = snapshot_scope(op), .limit = PAST_LIST_CHANGES};
-    op->snapshot.load->page.highest = NEWEST;
+    snapshot_of(op)->load->page.highest = NEWEST;
     snapshot_query(op, &query, snapshots_on_changes);
 }
 
@@ -304,7 +306,7 @@ static void versions_on_changes(struct fs_op *op, enum err_code code)
         finish(op, code == ERR_COMPACTED ? ERR_OK : code); /* the remaining versions are gone */
         return;
     }
-    struct past_list *page = &op->snapshot.load->page;
+    struct past_list *page = &snapshot_of(op)->load->page;
     const struct history_result *result = op->task.kv.history;
     add_points(page, result->points, result->count);
     page->next = result->next;
@@ -316,7 +318,7 @@ static void versions_on_changes(struct fs_op *op, enum err_code code)
 
 static void load_versions(struct fs_op *op, kv_rev highest)
 {
-    struct past_list *page = &op->snapshot.load->page;
+    struct past_list *page = &snapshot_of(op)->load->page;
     const struct history_query query = {.kind = HISTORY_LOG,
                                         .scope = {HISTORY_FILE, task_key(&op->task, op->node)},
                                         .revision = highest == NEWEST ? 0 : highest,
@@ -338,9 +340,9 @@ void past_list_load(struct fs_op *op, struct past_list *list, op_step step)
         step(op, ERR_OK);
         return;
     }
-    op->snapshot.load = mem_xzalloc(sizeof(*op->snapshot.load));
-    op->snapshot.load->ret = list;
-    op->snapshot.load->step = step;
+    snapshot_of(op)->load = mem_xzalloc(sizeof(*snapshot_of(op)->load));
+    snapshot_of(op)->load->ret = list;
+    snapshot_of(op)->load->step = step;
     if (op->node->kind == NODE_SNAPSHOTS)
         load_snapshots(op);
     else

@@ -6,6 +6,7 @@
 #include "fs/open/permits.h"
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot_pin.h"
+#include "fs/special/state_internal.h"
 #include "proto/acl.h"
 #include "fs/tree/cache.h"
 #include "proto/xattr.h"
@@ -31,8 +32,8 @@ struct node *snapshot_take_node(struct fs_op *op, enum node_kind kind, struct by
     struct nodes *nodes = &op->task.fs->nodes;
     struct node *node = node_find(nodes, op->node, kind, STEP_COMPONENT, name, revision);
     node = node ? node_ref(node) : node_new(nodes, op->node, kind, STEP_COMPONENT, name, revision);
-    node_unref(nodes, op->snapshot.node);
-    return op->snapshot.node = node;
+    node_unref(nodes, op->examined);
+    return op->examined = node;
 }
 
 struct history_scope snapshot_scope(struct fs_op *op)
@@ -76,12 +77,12 @@ static void opendir_on_stat(struct fs_op *op, enum err_code code)
     const struct fs_file *folder = &op->task.file;
     if (code == ERR_OK && !access_permits(&caller, &folder->attr, xattr_get(&folder->meta, ACL_ACCESS), R_OK))
         code = ERR_DENIED;
-    op->snapshot.step(op, code);
+    snapshot_of(op)->step(op, code);
 }
 
 void snapshot_opendir(struct fs_op *op, op_step step)
 {
-    op->snapshot.step = step;
+    snapshot_of(op)->step = step;
     op_look(op, op->node->parent, true, opendir_on_stat);
 }
 
@@ -90,18 +91,18 @@ void snapshot_opendir(struct fs_op *op, op_step step)
 static void find_on_permitted(struct fs_op *op, enum err_code code)
 {
     if (code == ERR_OK)
-        op_look(op, op->snapshot.node, false, op->snapshot.step);
+        op_look(op, op->examined, false, snapshot_of(op)->step);
     else
-        op->snapshot.step(op, code);
+        snapshot_of(op)->step(op, code);
 }
 
 static void find_on_applied(struct fs_op *op, enum err_code code)
 {
-    const struct node *node = op->snapshot.node;
+    const struct node *node = op->examined;
     if (code == ERR_OK)
         past_access_test(op, &(struct past_question){.node = node, .revision = node->revision}, find_on_permitted);
     else
-        op->snapshot.step(op, code);
+        snapshot_of(op)->step(op, code);
 }
 
 /* A count at the revision, of a key that cannot be: it costs one point read and answers COMPACTED or
@@ -109,7 +110,7 @@ static void find_on_applied(struct fs_op *op, enum err_code code)
 void snapshot_find(struct fs_op *op, kv_rev revision, op_step step)
 {
     snapshot_take_node(op, NODE_PAST, op->request.name, revision);
-    op->snapshot.step = step;
+    snapshot_of(op)->step = step;
     struct kv_request *request = task_prepare(&op->task, KV_RANGE);
     request->range = (struct kv_range){.key = BYTES_LITERAL("\0"), .revision = revision,
                                        .count_only = true,
@@ -124,7 +125,7 @@ static void revision_on_found(struct fs_op *op, enum err_code code)
     if (code == ERR_OK && !S_ISDIR(op->task.file.attr.st_mode))
         code = ERR_NOT_FOUND;
     if (code == ERR_OK)
-        op_answer_entry(op, op->snapshot.node, &op->task.file);
+        op_answer_entry(op, op->examined, &op->task.file);
     else
         op_answer_code(op, code, true);
 }
@@ -132,7 +133,7 @@ static void revision_on_found(struct fs_op *op, enum err_code code)
 void snapshot_answer(struct fs_op *op, kv_rev revision)
 {
     snapshot_take_node(op, NODE_PAST, op->request.name, revision);
-    op->snapshot.step = revision_on_found;
+    snapshot_of(op)->step = revision_on_found;
     find_on_applied(op, ERR_OK);
 }
 

@@ -37,10 +37,10 @@ void snapshot_opendir(struct fs_op *op, op_step step);
 
 /* ---- for the other files of this folder ---- */
 
-/* Makes op->snapshot.node the node with this name below op->node. */
+/* Makes op->examined the node with this name below op->node. */
 struct node *snapshot_take_node(struct fs_op *op, enum node_kind kind, struct bytes name, kv_rev revision);
 /* Looks up request.name below op->node as the name of revision, if the caller may search the folders above it. After
- * OK, op->snapshot.node and op->task.file are the entry. Else step gets the error of past_access_test or of a lookup. */
+ * OK, op->examined and op->task.file are the entry. Else step gets the error of past_access_test or of a lookup. */
 void snapshot_find(struct fs_op *op, kv_rev revision, op_step step);
 /* Responds with the entry request.name for the folder of op->node at revision, which this member has applied. */
 void snapshot_answer(struct fs_op *op, kv_rev revision);

@@ -5,6 +5,7 @@
 
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
+#include "fs/special/state_internal.h"
 #include "proto/base/mem.h"
 #include "proto/when.h"
 
@@ -21,16 +22,16 @@ static void lookup_on_found(struct fs_op *op, enum err_code code)
     struct fs *fs = op->task.fs;
     bool is_found = !code && result->count && history_scope_equal(&result->pins[0].scope, &scope);
     kv_rev revision = is_found ? result->pins[0].revision : 0;
-    if (is_found && op->snapshot.has_barrier) {
-        fs->past.pin.thread = op->request.pid;
-        fs->past.pin.folder = op->node->id;
-        fs->past.pin.revision = revision;
-        fs->past.pin.newest = op->task.kv.revision;
-        fs->past.pin.at_ms = op->received_ns / NS_PER_MS;
+    if (is_found && snapshot_of(op)->has_barrier) {
+        fs->special_state->pin.thread = op->request.pid;
+        fs->special_state->pin.folder = op->node->id;
+        fs->special_state->pin.revision = revision;
+        fs->special_state->pin.newest = op->task.kv.revision;
+        fs->special_state->pin.at_ms = op->received_ns / NS_PER_MS;
     }
     if (code != ERR_OK)
         op_answer_code(op, code, true);
-    else if (!op->snapshot.has_barrier && revision != fs->past.pin.revision)
+    else if (!snapshot_of(op)->has_barrier && revision != fs->special_state->pin.revision)
         lookup_start(op, true);
     else if (!is_found)
         op_answer_errno(op, ENOENT);
@@ -44,7 +45,7 @@ static void lookup_start(struct fs_op *op, bool has_barrier)
                                         .scope = snapshot_scope(op),
                                         .name = op->request.name,
                                         .serializable = !has_barrier};
-    op->snapshot.has_barrier = has_barrier;
+    snapshot_of(op)->has_barrier = has_barrier;
     snapshot_query(op, &query, lookup_on_found);
 }
 
@@ -52,21 +53,22 @@ static void lookup_start(struct fs_op *op, bool has_barrier)
 static bool is_repeated(const struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
-    return op->node->id == fs->past.pin.folder &&
+    return op->node->id == fs->special_state->pin.folder &&
            node_find(&fs->nodes, op->node, NODE_PAST, STEP_COMPONENT, op->request.name,
-                     fs->past.pin.revision) &&
-           kv_is_current(fs->kv, fs->past.pin.newest, fs->options.reads == FS_READS_LEASE);
+                     fs->special_state->pin.revision) &&
+           kv_is_current(fs->kv, fs->special_state->pin.newest,
+                         fs->options.reads == FS_READS_LEASE);
 }
 
 void snapshot_pin_lookup(struct fs_op *op)
 {
     const struct fs *fs = op->task.fs;
-    bool is_walking = op->request.pid > 0 && op->request.pid == fs->past.pin.thread &&
-                      fs_now_ms() - fs->past.pin.at_ms < BARRIER_SHARED_MS;
+    bool is_walking = op->request.pid > 0 && op->request.pid == fs->special_state->pin.thread &&
+                      fs_now_ms() - fs->special_state->pin.at_ms < BARRIER_SHARED_MS;
     if (!past_access_allows_pins(op))
         op_answer_errno(op, ENOENT);
     else if (is_repeated(op))
-        snapshot_answer(op, fs->past.pin.revision);
+        snapshot_answer(op, fs->special_state->pin.revision);
     else
         lookup_start(op, !is_walking);
 }

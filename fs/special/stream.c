@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdlib.h>
 
+#include "fs/special/state_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -32,7 +33,7 @@ struct stream {
     struct position before;
     uint64_t poll_id;
     bool has_begun;                     /* its watch */
-    struct list link;                   /* in fs->streams */
+    struct list link;                   /* in fs->special_state->streams */
     struct kv_watch watch;
     struct buf key, range_end;          /* what it watches */
     kv_rev next;                        /* nothing has been told of that revision yet */
@@ -67,7 +68,7 @@ bool stream_is_name(struct bytes name, kv_rev *ret_revision)
 
 static struct stream *stream_of(const struct fs_op *op)
 {
-    return ids_find(&op->task.fs->stream_ids, op->request.handle);
+    return ids_find(&op->task.fs->special_state->stream_ids, op->request.handle);
 }
 
 static struct stream *stream_of_watch(struct kv_watch *watch)
@@ -305,7 +306,7 @@ static struct stream *stream_new(struct fs *fs)
     stream->fs = fs;
     record_init(&stream->record, &fs->nodes.records, RECORD_STREAM);
     list_init(&stream->readers);
-    list_push_back(&fs->streams, &stream->link);
+    list_push_back(&fs->special_state->streams, &stream->link);
     choose_range(stream);
     return stream;
 }
@@ -321,7 +322,7 @@ static void begin_once(struct stream *stream)
 
 static void release(struct stream *stream)
 {
-    ids_remove(&stream->fs->stream_ids, stream->id);
+    ids_remove(&stream->fs->special_state->stream_ids, stream->id);
     record_drop(&stream->record);
     stream->released = true;
     if (stream->watch.owner)
@@ -342,7 +343,7 @@ void stream_open(struct fs_op *op)
     CHECK(stream_is_name(node_name(op->node), &revision));
     kv_status_get(fs->kv, &status);
     struct stream *stream = stream_new(fs);
-    stream->id = ids_add(&fs->stream_ids, stream);
+    stream->id = ids_add(&fs->special_state->stream_ids, stream);
     stream->position.revision = revision ? revision : status.revision + 1;
     begin_once(stream);
     struct kernel_open answer = {
@@ -408,20 +409,20 @@ struct record *stream_restore(struct fs *fs, struct cursor *from)
 {
     struct stream *stream = stream_new(fs);
     FIELDS_GET(from, STREAM_FIELDS, stream);
-    ids_restore(&fs->stream_ids, stream->id, stream);
+    ids_restore(&fs->special_state->stream_ids, stream->id, stream);
     return &stream->record;
 }
 
 void streams_touch(struct fs *fs)
 {
-    LIST_FOR_EACH(link, &fs->streams)
+    LIST_FOR_EACH(link, &fs->special_state->streams)
         if (!container_of(link, struct stream, link)->released)
             record_touch(&container_of(link, struct stream, link)->record);
 }
 
 void streams_resume(struct fs *fs)
 {
-    LIST_FOR_EACH(link, &fs->streams) {
+    LIST_FOR_EACH(link, &fs->special_state->streams) {
         struct kernel_note note = {.kind = KERNEL_NOTE_POLL,
                                    .node = container_of(link, struct stream, link)->poll_id};
         if (note.node)
@@ -433,21 +434,26 @@ void streams_resume(struct fs *fs)
 
 void streams_stop(struct fs *fs)
 {
-    LIST_FOR_EACH_SAFE(link, &fs->streams)
+    LIST_FOR_EACH_SAFE(link, &fs->special_state->streams)
         kv_unwatch(fs->kv, &container_of(link, struct stream, link)->watch);
 }
 
 bool streams_are_idle(const struct fs *fs)
 {
-    LIST_FOR_EACH(link, &fs->streams)
+    LIST_FOR_EACH(link, &fs->special_state->streams)
         if (container_of(link, struct stream, link)->watch.owner)
             return false;
     return true;
 }
 
+struct ids *streams_ids(const struct fs *fs)
+{
+    return &fs->special_state->stream_ids;
+}
+
 void streams_close(struct fs *fs)
 {
-    LIST_FOR_EACH_SAFE(link, &fs->streams)
+    LIST_FOR_EACH_SAFE(link, &fs->special_state->streams)
         stream_free(container_of(link, struct stream, link));
-    ids_release(&fs->stream_ids);
+    ids_release(&fs->special_state->stream_ids);
 }

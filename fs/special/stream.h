@@ -56,6 +56,8 @@ void streams_resume(struct fs *fs);
 /* The mount ends: nothing is told any more, and all of it ends soon. */
 void streams_stop(struct fs *fs);
 bool streams_are_idle(const struct fs *fs);
+/* Returns the table of the streams that the kernel has not released, for a restart. */
+struct ids *streams_ids(const struct fs *fs);
 void streams_close(struct fs *fs);
 
 /* The lines of one revision's events, appended. The arena is for what that needs; records: whether events of

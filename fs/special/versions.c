@@ -5,6 +5,7 @@
 
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
+#include "fs/special/state_internal.h"
 #include "proto/base/hash.h"
 #include "proto/when.h"
 
@@ -32,7 +33,7 @@ static void search_on_found(struct fs_op *op, enum err_code code);
 
 static void search_look(struct fs_op *op, enum kv_life life, kv_rev revision, op_step step)
 {
-    struct versions_search *search = op->snapshot.search;
+    struct versions_search *search = snapshot_of(op)->search;
     bool is_first = life == KV_LIFE_ANY && revision == 0;
     search->life = life;
     op_look_history(op, task_key(&op->task, search->question.node), life, revision, 0, is_first,
@@ -41,7 +42,7 @@ static void search_look(struct fs_op *op, enum kv_life life, kv_rev revision, op
 
 static void search_on_last_state(struct fs_op *op, enum err_code code)
 {
-    struct versions_search *search = op->snapshot.search;
+    struct versions_search *search = snapshot_of(op)->search;
     if (code == ERR_OK && search->question.is_directory == S_ISDIR(op->task.file.attr.st_mode))
         past_access_test(op, &search->question, search->step);
     else
@@ -50,7 +51,7 @@ static void search_on_last_state(struct fs_op *op, enum err_code code)
 
 static void search_on_removal(struct fs_op *op, enum err_code code)
 {
-    struct versions_search *search = op->snapshot.search;
+    struct versions_search *search = snapshot_of(op)->search;
     const struct history_result *found = op->task.kv.history;
     kv_rev last = code == ERR_OK && found->count ? found->points[0].revision - 1 : 0;
     if (last <= search->question.revision) {
@@ -65,7 +66,7 @@ static void search_on_removal(struct fs_op *op, enum err_code code)
  * removal, to check again just before that (versions.h). */
 static void search_on_tested(struct fs_op *op, enum err_code code)
 {
-    struct versions_search *search = op->snapshot.search;
+    struct versions_search *search = snapshot_of(op)->search;
     const struct past_question *question = &search->question;
     bool is_removed = question->revision != 0;
     if (code != ERR_DENIED || !is_removed) {
@@ -83,7 +84,7 @@ static void search_on_tested(struct fs_op *op, enum err_code code)
 
 static void search_on_confirmed(struct fs_op *op, enum err_code code)
 {
-    struct versions_search *search = op->snapshot.search;
+    struct versions_search *search = snapshot_of(op)->search;
     if (code == ERR_OK)
         past_access_test(op, &search->question, search_on_tested);
     else
@@ -102,7 +103,7 @@ static kv_rev last_change_of(struct fs *fs, const struct fs_file *file)
 
 static void search_on_found(struct fs_op *op, enum err_code code)
 {
-    struct versions_search *search = op->snapshot.search;
+    struct versions_search *search = snapshot_of(op)->search;
     struct past_question *question = &search->question;
     question->is_directory = code == ERR_OK && S_ISDIR(op->task.file.attr.st_mode);
     bool is_file = code == ERR_OK && question->wants != X_OK && versions_include(&op->task.file);
@@ -124,8 +125,8 @@ static void search_on_found(struct fs_op *op, enum err_code code)
 static void search_start(struct fs_op *op, const struct node *node, int wants, op_step step)
 {
     bool is_view = node_is_view(node);
-    op->snapshot.search = ARENA_NEW(&op->task.arena, struct versions_search);
-    *op->snapshot.search = (struct versions_search){
+    snapshot_of(op)->search = ARENA_NEW(&op->task.arena, struct versions_search);
+    *snapshot_of(op)->search = (struct versions_search){
         .question = {.node = node, .is_directory = is_view, .wants = wants, .is_current = true},
         .step = step};
     if (is_view)
@@ -141,7 +142,7 @@ void versions_opendir(struct fs_op *op, op_step step)
 
 bool versions_found_file(const struct fs_op *op)
 {
-    return !op->snapshot.search->question.is_directory;
+    return !snapshot_of(op)->search->question.is_directory;
 }
 
 /* ---- LOOKUP ---- */
@@ -162,7 +163,7 @@ void versions_lookup_self(struct fs_op *op)
 static void component_on_checked(struct fs_op *op, enum err_code code)
 {
     if (code == ERR_OK)
-        answer_folder(op, op->snapshot.node);
+        answer_folder(op, op->examined);
     else
         op_answer_code(op, code == ERR_DENIED ? ERR_NOT_FOUND : code, true);
 }
@@ -189,7 +190,7 @@ static void lookup_component(struct fs_op *op)
 static void version_on_found(struct fs_op *op, enum err_code code)
 {
     if (code == ERR_OK && versions_include(&op->task.file))
-        op_answer_entry(op, op->snapshot.node, &op->task.file);
+        op_answer_entry(op, op->examined, &op->task.file);
     else if (code == ERR_OK || code == ERR_NOT_FOUND || code == ERR_COMPACTED || code == ERR_FUTURE)
         lookup_component(op);
     else

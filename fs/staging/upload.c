@@ -205,7 +205,7 @@ static bool needs_lease(struct mount_lease *lease)
     const struct uploads *uploads = container_of(lease, struct uploads, lease);
     return uploads->queued_bytes ||
            (uploads->pieces.sent_count &&
-            (!uploads->fs->stopping || uploads->fs->is_saving(uploads->fs)));
+            (!uploads->fs->stopping || uploads->fs->hooks.is_saving(uploads->fs)));
 }
 
 static void on_lease(struct mount_lease *lease, enum err_code code)

@@ -54,4 +54,9 @@ void cache_told_moved(struct node *node, kv_rev revision);
 /* Has the kernel forget the attributes of node. Never blocks. */
 void cache_forget_attr(struct fs *fs, const struct node *node);
 
+/* Assumes that the kernel has just cached names, because an earlier daemon may have allowed it. */
+void cache_resume(struct fs *fs);
+/* Notes that the kernel may cache the attributes of node, which is of the past. */
+void cache_list_believed(struct fs *fs, struct node *node);
+
 #endif

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "fs/tree/state_internal.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
@@ -63,9 +64,9 @@ void lookup_cache_add(struct fs *fs, const struct kv_request *request, enum err_
         code == ERR_NOT_FOUND && request->kind == KV_LOOKUP && !request->lookup.revision;
     if (code != ERR_OK && !is_missing)
         return;
-    if (!fs->lookups)
-        fs->lookups = mem_xzalloc(sizeof(*fs->lookups));
-    struct lookup_cache *cache = fs->lookups;
+    if (!fs->tree_state->lookups)
+        fs->tree_state->lookups = mem_xzalloc(sizeof(*fs->tree_state->lookups));
+    struct lookup_cache *cache = fs->tree_state->lookups;
     if (request->kind == KV_LIST) {
         for (size_t i = 0; i < request->listing.count; i++)
             add_name(cache, request->list.revision, request->revision, request->list.directory,
@@ -96,10 +97,10 @@ static bool is_valid(struct fs *fs, const struct kv_lookup *lookup, const struct
 bool lookup_cache_get(struct fs *fs, struct kv_request *request, enum err_code *ret_code)
 {
     const struct kv_lookup *lookup = &request->lookup;
-    if (!fs->lookups)
+    if (!fs->tree_state->lookups)
         return false;
     const struct result *result =
-        *slot_of(fs->lookups, lookup->revision, lookup->directory, lookup->name);
+        *slot_of(fs->tree_state->lookups, lookup->revision, lookup->directory, lookup->name);
     if (!result || result->revision != lookup->revision ||
         !bytes_equal(result->directory, lookup->directory) ||
         !bytes_equal(result->name.name, lookup->name) || !is_valid(fs, lookup, result))
@@ -115,8 +116,8 @@ bool lookup_cache_get(struct fs *fs, struct kv_request *request, enum err_code *
 
 void lookup_cache_clear(struct fs *fs)
 {
-    for (size_t i = 0; fs->lookups && i < SLOTS; i++)
-        free(fs->lookups->slots[i]);
-    free(fs->lookups);
-    fs->lookups = NULL;
+    for (size_t i = 0; fs->tree_state->lookups && i < SLOTS; i++)
+        free(fs->tree_state->lookups->slots[i]);
+    free(fs->tree_state->lookups);
+    fs->tree_state->lookups = NULL;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fs/request/filesystem.h"
+#include "fs/tree/state_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -190,7 +191,7 @@ void sim_mount_settle(struct sim_mount *mount)
 
 void sim_mount_expire_timers(struct sim_mount *mount)
 {
-    LIST_FOR_EACH(link, &mount->fs->timers)
+    LIST_FOR_EACH(link, &mount->fs->tree_state->timers)
         container_of(link, struct fs_timer, link)->at_ms = 0;
     fs_on_alarm(mount->fs);
     sim_mount_settle(mount);
@@ -225,8 +226,8 @@ static void wait_for(struct sim_mount *mount, struct sim_call *call)
 {
     for (int i = 1; i < 10000 && !call->answered; i++) {
         turn(mount);
-        if (i % 100 == 0 && kv_direct_is_idle(&mount->direct) && !list_is_empty(&mount->fs->timers)) {
-            container_of(mount->fs->timers.next, struct fs_timer, link)->at_ms = 0;     /* only time can help */
+        if (i % 100 == 0 && kv_direct_is_idle(&mount->direct) && !list_is_empty(&mount->fs->tree_state->timers)) {
+            container_of(mount->fs->tree_state->timers.next, struct fs_timer, link)->at_ms = 0;     /* only time can help */
             fs_on_alarm(mount->fs);
         } else if (i % 500 == 0) { /* a request that is repeated leaves the store no idle turn */
             fs_on_alarm(mount->fs);

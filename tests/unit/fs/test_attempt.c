@@ -1,5 +1,6 @@
 /* Saves whose outcome is not known: what they left is neither doubled nor lost, whatever else happens
  * before the next one. */
+#include "fs/tree/state_internal.h"
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "proto/base/rand.h"
@@ -174,7 +175,7 @@ static void rewrite_over_others(struct sim_mount *mount, int races)
     for (int race = 0; race < races; race++) {
         kv_direct_other_put(&mount->direct, "/f", "theirs");
         kv_direct_turn(&mount->direct);         /* refused */
-        LIST_FOR_EACH(link, &mount->fs->timers)
+        LIST_FOR_EACH(link, &mount->fs->tree_state->timers)
             container_of(link, struct fs_timer, link)->at_ms = 0;
         fs_on_alarm(mount->fs);
         kv_direct_turn(&mount->direct);         /* looked at */

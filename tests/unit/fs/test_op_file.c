@@ -2,6 +2,7 @@
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "fs/open/handles.h"
+#include "fs/tree/state_internal.h"
 #include "proto/base/mem.h"
 
 /* ---- saving ---- */
@@ -743,7 +744,7 @@ static void test_append_that_loses_often(void **state)
         if (i % 3 == 0)
             kv_direct_other_put(&mount->direct, "/log", text);
         kv_direct_turn(&mount->direct);
-        LIST_FOR_EACH(link, &mount->fs->timers)
+        LIST_FOR_EACH(link, &mount->fs->tree_state->timers)
             container_of(link, struct fs_timer, link)->at_ms = 0;
         fs_on_alarm(mount->fs);
     }

@@ -2,6 +2,7 @@
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "fs/kernel/notify.h"
+#include "fs/tree/state_internal.h"
 
 #define NAME(text) BYTES_LITERAL(text)
 #define LOST_NS INT64_C(6000000000)             /* longer than the mount's timeo */
@@ -257,17 +258,17 @@ static void test_who_comes_late_does_not_wait_long(void **state)
     lose(mount, LOST_NS);
     mount->direct.has_no_leader = false;
     assert_int_equal(wait_of_getattr(mount, places.folder), 1000);
-    mount->fs->probe_ms -= 400;                     /* others share that wait */
+    mount->fs->tree_state->probe_ms -= 400;                     /* others share that wait */
     assert_in_range(wait_of_getattr(mount, places.folder), 1, 600);
-    mount->fs->probe_ms -= 600;                     /* it was in vain */
+    mount->fs->tree_state->probe_ms -= 600;                     /* it was in vain */
     assert_int_equal(wait_of_getattr(mount, places.folder), 1);
-    mount->fs->probe_ms -= FS_PROBE_REST_MS;
+    mount->fs->tree_state->probe_ms -= FS_PROBE_REST_MS;
     mount->fs->options.timeo_ms = 300;
     assert_int_equal(wait_of_getattr(mount, places.folder), 300);
     regain(mount);
     mount->fs->status_ms = 0;
     assert_int_equal(wait_of_getattr(mount, places.folder), 300);
-    assert_int_equal(mount->fs->probe_ms, 0);
+    assert_int_equal(mount->fs->tree_state->probe_ms, 0);
     end_places(mount, &places);
 }
 

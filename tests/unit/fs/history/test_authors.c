@@ -46,7 +46,7 @@ static int setup_spy(void **state)
     spy.submit = spy.ops.submit;
     spy.ops.submit = spy_on;
     mount->direct.kv.ops = &spy.ops;
-    mount->fs->author_of = describe;
+    mount->fs->hooks.author_of = describe;
     return 0;
 }
 

@@ -1,4 +1,5 @@
 /* Lookups and listings that are served from memory, and the changes that end that. */
+#include "fs/special/state_internal.h"
 #include "tests/unit/fs/history/fixture.h"
 
 /* The barrier of a pin is shared only briefly, in real time, so one of the tries must be fast. */
@@ -132,7 +133,7 @@ static void test_one_thread_shares_the_barrier_of_a_pin(void **state)
         result = look_up_pin_again(mount, snapshots, P1);
     assert_int_equal(result, 0);
     assert_int_equal(look_up_pin_again(mount, snapshots, P2), -ETIMEDOUT);
-    mount->fs->past.pin.at_ms -= 1000;
+    mount->fs->special_state->pin.at_ms -= 1000;
     mount->direct.has_no_leader = true;
     assert_int_equal(ask_name(mount, ROOT, KERNEL_LOOKUP, snapshots, "kept"), -ETIMEDOUT);
     mount->direct.has_no_leader = false;
