@@ -1,32 +1,38 @@
-/* What a cluster stores about rollouts. A folder with a policy has its
- * changes reach client mounts in steps. FOLDER is the beginning of its keys, like a host's prefix.
+/* What a cluster stores about rollouts. If a folder has a policy, its changes reach client mounts
+ * in steps. In the keys below, FOLDER is the common prefix of the folder's keys, in the same form
+ * as the prefix of a host: it is empty, or ends in '/'.
  *
- *     folders          the folders whose changes apply notes: those with a policy
+ *     folders          the list of folders with a policy; apply marks the changes of these
  *     record/FOLDER    the policy, and the state of the rollout
- *     changed/FOLDER   apply puts it in each revision that changes the folder, and the leader
- *                      deletes it when a rollout takes those changes. So its create revision is the
- *                      first change that waits, and its mod revision the last
+ *     changed/FOLDER   the *mark*. Apply puts it in each revision that changes the folder, and the
+ *                      leader deletes it when a rollout takes those changes. So its create revision
+ *                      is the first change that waits, and its mod revision the last
  *     edits/FOLDER     apply records the last edits and their job (rollout_edits.h)
- *     admitted/FOLDER  the hosts that may have the target, while a rollout runs; and those that
- *                      still keep it, on a way back
+ *     admitted/FOLDER  while a rollout runs, the hosts that may have the target; on a way back,
+ *                      the hosts that still keep the target
  *     guard/FOLDER     a "publish --rollback" without a policy (cluster/fleet/rollout/guard.h)
  *
  * Members limit each feed by these keys (mvcc/history/feed_window.h), and the leader advances the
- * records (cluster/fleet/rollout). Commands only add a record together with its entry in folders,
- * change policy and request, and cut texts for a scrub, each guarded by the mod revisions.
+ * records (cluster/fleet/rollout). Commands make only three kinds of change, each guarded by the
+ * mod revisions: they add a record together with its entry in folders, change the fields policy and
+ * request of a record, and cut the output of hooks from its texts for a scrub.
  *
  * Invariants
  *   - No folder of the list lies in another one.
  *   - A folder is in the list if and only if it has a record that is not ENDED.
- *   - confirmed never decreases. Under a policy, the folder does not change after it up to base.
+ *   - In a record, confirmed never decreases. Under a policy, no revision after confirmed and up to
+ *     base changes the folder.
  *   - While a rollout runs, confirmed <= base < first <= target.
- *   - Fields and values marked with a level are stored only from that level on. Older commands
- *     read such a value as the nearest one that they know, and drop such fields when they write.
+ *   - Fields and values marked with a feature level are stored only from that level on. An older
+ *     command reads a marked value as the nearest value that it knows, and drops the marked fields
+ *     when it writes the record.
  *
- * An attempt is one run of the steps for one target, the revision that it takes to the hosts. A
- * host is admitted when it may have the target. The bake is the time for which a step must work
- * before the next begins. Under a limit (max_parallel), hosts change in waves: when they are
- * admitted, and on the way back from an attempt that has ended unconfirmed.
+ * An *attempt* is one run through the steps of the policy. Its *target* is the revision that it
+ * takes to the hosts. A host is *admitted* once it may have the target. The *bake* is the time for
+ * which the hosts of a step must keep working before the next step begins. The *way back* is the
+ * return of the admitted hosts to the confirmed files, after an attempt has ended unconfirmed.
+ * Under a *limit* (max_parallel), hosts change in groups called *waves*, both when they are
+ * admitted and on the way back.
  *
  * Encoding: proto/schema/rollout.proto. Decoders return false for malformed input.
  *
@@ -71,17 +77,18 @@ static inline bool rollout_is_rollback(const struct note *note)
 #define ROLLOUT_HOSTS_MAX 32
 #define ROLLOUT_GROUP_SIZE 65 /* as FLEET_NAME_SIZE */
 #define ROLLOUT_TEXT_SIZE 400
-/* Of an action or a pause, in bytes. Both fit into one struct err, together with the folder. */
+/* The longest reason and author of an action or a pause, in bytes. Both texts fit into one struct
+ * err, together with the name of the folder. */
 #define ROLLOUT_REASON_MAX 160
 #define ROLLOUT_AUTHOR_MAX 100
-#define ROLLOUT_SILENCE_MS                                                                         \
-    360000 /* a host that is cut off returns by itself after five minutes                          \
-            */
+/* Silent hosts prolong the last bake by this time. It is longer than the five minutes after which a
+ * host that is cut off returns to the confirmed files by itself. */
+#define ROLLOUT_SILENCE_MS 360000
 #define ROLLOUT_BAKE_MAX_MS (INT64_C(7) * 24 * 3600 * 1000)
 
 /* Appends the key of folder below one of the prefixes above. */
 void rollout_key(const char *prefix, struct bytes folder, struct buf *ret);
-/* Returns true if one of two folders, or a folder and a host's prefix, lies in the other. */
+/* Returns true if folder lies in other, or other in folder. Either may be the prefix of a host. */
 bool rollout_overlaps(struct bytes folder, struct bytes other);
 
 /* ---- the list of folders ---- */
@@ -92,10 +99,10 @@ void rollout_folders_append(struct bytes folder, struct buf *list);
 
 /* ---- policies. The numbers of all enums are stored. ---- */
 
-/* The admitted hosts after a step: those of earlier steps, and */
+/* Which hosts a step admits, in addition to the hosts of earlier steps. */
 enum rollout_step_kind {
-    ROLLOUT_STEP_COUNT,   /* others, until they are so many */
-    ROLLOUT_STEP_PERCENT, /* others, until they are this share of the connected ones, rounded up */
+    ROLLOUT_STEP_COUNT,   /* as many as bring the total up to number */
+    ROLLOUT_STEP_PERCENT, /* likewise, to number percent of the connected hosts, rounded up */
     ROLLOUT_STEP_GROUP,   /* the connected hosts of a group */
 };
 
@@ -110,12 +117,14 @@ struct rollout_policy {
     size_t step_count;     /* 1 or more; the last one is 100 % */
     int64_t bake_ms;       /* after each step, also the last one */
     uint32_t max_failures; /* hosts that may fail */
-    bool is_once;          /* it ends once all is confirmed, or after a minute without a change */
-    /* Instead of max_failures: this share of the admitted hosts, rounded down. Below 100.
-     */
+    /* A policy for one change: it ends once all changes are confirmed, or after a minute without a
+     * change. */
+    bool is_once;
+    /* If not 0, it replaces max_failures: this percentage of the admitted hosts may fail, rounded
+     * down. It is below 100. */
     uint32_t max_failures_percent;
-    /* Level 9. The hosts of one wave: a number, or else a share of the connected hosts, up to 100.
-     * Both 0: there is no limit. */
+    /* Level 9. The size of a wave: a number of hosts, or else a percentage of the connected hosts,
+     * up to 100. If both are 0, there is no limit. */
     uint32_t max_parallel, max_parallel_percent;
 };
 
@@ -125,10 +134,10 @@ static inline bool rollout_policy_has_limit(const struct rollout_policy *policy)
 }
 
 bool rollout_policy_is_valid(const struct rollout_policy *policy);
-/* Returns how many of so many admitted hosts may fail. */
+/* Returns how many hosts may fail, given the number of admitted hosts. */
 size_t rollout_allowed_failures(const struct rollout_policy *policy, size_t admitted);
-/* Returns how many of so many connected hosts may change together: at least 1, and SIZE_MAX without
- * a limit. A share is rounded down. */
+/* Returns how many hosts may change together, given the number of connected hosts: at least 1, and
+ * SIZE_MAX without a limit. A percentage is rounded down. */
 size_t rollout_wave_size(const struct rollout_policy *policy, size_t connected);
 
 /* ---- records ---- */
@@ -136,11 +145,13 @@ size_t rollout_wave_size(const struct rollout_policy *policy, size_t connected);
 enum rollout_state {
     ROLLOUT_IDLE, /* changes may be waiting */
     ROLLOUT_RUNNING,
-    ROLLOUT_UNDOING, /* it has failed, and the confirmed state is being restored */
-    ROLLOUT_ENDED,   /* the policy is gone. Returning hosts still skip what lies before confirmed */
+    ROLLOUT_UNDOING, /* the attempt has failed, and the confirmed state is being restored */
+    /* The policy is gone. The record remains, so that hosts that reconnect still skip the revisions
+     * before confirmed. */
+    ROLLOUT_ENDED,
 };
 
-/* From a command. The leader carries it out and sets it back to NONE. */
+/* What a command requests. The leader carries the request out, and resets the field to NONE. */
 enum rollout_request {
     ROLLOUT_REQUEST_NONE,
     ROLLOUT_REQUEST_PROMOTE, /* confirms the folder as it is, with the changes that wait */
@@ -159,11 +170,12 @@ enum rollout_action_kind {
     ROLLOUT_ACTION_ABORT,
     ROLLOUT_ACTION_RETRY,
     ROLLOUT_ACTION_RESTART,
-    ROLLOUT_ACTION_HURRY, /* an abort of a rollout that has ended already, and is being taken back */
+    ROLLOUT_ACTION_HURRY, /* an abort of a rollout that has ended, and is being taken back */
 };
 
-/* A command that a person has given (rollout_actions.h). It is only displayed, so it needs no level:
- * a leader or command of 2.0 drops it from the record. Its texts are untrusted, and may be "". */
+/* A command that a person has given (rollout_actions.h). An action is only displayed, so it needs
+ * no feature level, although a leader or command of 2.0 drops it from the record. Its texts are
+ * untrusted, and may be "". */
 struct rollout_action {
     enum rollout_action_kind kind;
     kv_time time;
@@ -175,7 +187,7 @@ struct rollout_action {
 enum rollout_wait {
     ROLLOUT_WAIT_RESULTS, /* of admitted hosts */
     ROLLOUT_WAIT_BAKE,
-    ROLLOUT_WAIT_HOSTS,  /* no connected host can give it the one success that it needs */
+    ROLLOUT_WAIT_HOSTS,  /* no connected host can give the step the success that it needs */
     ROLLOUT_WAIT_SPACE,  /* only UNDOING: an alarm refuses the undo */
     ROLLOUT_WAIT_TESTS,  /* hosts test the confirmed state before they are admitted */
     ROLLOUT_WAIT_OUTAGE, /* hosts may be returning after an outage of members */
@@ -185,16 +197,18 @@ enum rollout_wait {
     /* The target has an unfinished file (meta.h), whose key is in cause. */
     ROLLOUT_WAIT_NEW_FILE,    /* for a limited time */
     ROLLOUT_WAIT_REPLACEMENT, /* of a confirmed file; without a limit */
-    ROLLOUT_WAIT_VANISHED,    /* it has no effect on connected hosts; see rollout_record.untested */
+    ROLLOUT_WAIT_VANISHED, /* the change affects no connected host; see rollout_record.untested */
     /* Level 9 */
     ROLLOUT_WAIT_PAUSED, /* a pause overlaps the folder; it replaces any other wait of RUNNING */
     ROLLOUT_WAIT_WAVE,   /* as RESULTS, and progress.queued hosts wait for their wave */
-    /* For the end of rollout_record.way_back. RUNNING: before the first host is admitted. UNDOING:
-     * the folder is restored, and only the result is missing. */
+    /* The attempt waits for the end of rollout_record.way_back. In RUNNING, it has admitted no host
+     * yet. In UNDOING, the folder is restored already, and only the result remains to be
+     * recorded. */
     ROLLOUT_WAIT_WAY_BACK,
 };
 
-/* At most a second old. Only hosts that count are included. */
+/* The progress of the running attempt, at most a second old. concerned, admitted, applied and
+ * failed include only hosts that count, that is, neither excused nor unaffected hosts. */
 struct rollout_progress {
     enum rollout_wait wait;
     kv_time baked; /* WAIT_BAKE, WAIT_DELAY: when it ends, by the leader's wall clock */
@@ -210,24 +224,29 @@ struct rollout_progress {
     /* Untrusted text that names a few hosts of each kind, with reasons, or is "". */
     char failed_hosts[ROLLOUT_TEXT_SIZE], late_hosts[ROLLOUT_TEXT_SIZE];
     char excused_hosts[ROLLOUT_TEXT_SIZE];
-    /* The shortest prefix of these hosts is so many bytes shorter than the folder, or 0. It decides
-     * which publishing credentials may read the texts. */
+    /* By how many bytes the shortest prefix of any of these hosts is shorter than the folder, or 0.
+     * A host with a shorter prefix also has files outside the folder, which its texts may quote. So
+     * a publishing credential may read the texts only if its own prefix contains that shortest
+     * prefix. */
     uint32_t outer_size;
 };
 
 enum rollout_outcome {
     ROLLOUT_CONFIRMED, /* by all steps */
     ROLLOUT_PROMOTED,
-    ROLLOUT_UNDONE, /* it has failed or was aborted, and the revision undo has the confirmed state
-                     */
-    /* It has failed or was aborted, but the folder had changed again, or could not be restored. Its
-     * changes are still unconfirmed, and the next rollout includes them. */
+    /* The attempt has failed or was aborted, and the revision rollout_result.undo has the confirmed
+     * state again. */
+    ROLLOUT_UNDONE,
+    /* The attempt has failed or was aborted, but the folder had changed again, or could not be
+     * restored. The changes of the attempt are still unconfirmed, and the next rollout includes
+     * them. */
     ROLLOUT_FAILED,
-    /* The command at undo has taken a change back. The next attempt has the rest. */
+    /* A command has taken the change back, in whole or in part, in the revision
+     * rollout_result.undo. The next attempt includes the rest. */
     ROLLOUT_WITHDRAWN,
 };
 
-/* The end of the changes from first to target. */
+/* How the rollout of the changes from first to target has ended. */
 struct rollout_result {
     enum rollout_outcome outcome;
     kv_rev first, target;
@@ -241,9 +260,10 @@ struct rollout_result {
     /* FAILED: no healthy host has failed with the change, so it was not undone, and an
      * operator may want to promote it. */
     bool is_inconclusive;
-    bool repeats_harm; /* but an earlier attempt with these files had failed on healthy hosts */
+    /* With is_inconclusive: an earlier attempt with these files had failed on healthy hosts. */
+    bool repeats_harm;
     char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
-    struct rollout_action action;  /* the abort or promotion that has led to it, if any */
+    struct rollout_action action;  /* the abort or promotion behind this result, if any */
 };
 
 /* For a failure. Returns false if nothing speaks against promoting its change. */
@@ -254,13 +274,14 @@ static inline bool rollout_result_shows_harm(const struct rollout_result *result
 
 /* One file that differs from the confirmed state, as hashes. */
 struct rollout_sample {
-    uint64_t path, content; /* content also stands for its attributes, or for its removal */
+    uint64_t path, content; /* content also covers the attributes, or the file's removal */
 };
 
 /* What an attempt has changed, in a bounded size. count 0: unknown. */
 struct rollout_change {
-    uint64_t count, digest;                             /* of all its files */
-    struct rollout_sample samples[ROLLOUT_SAMPLES_MAX]; /* those with the lowest path, ascending */
+    uint64_t count, digest; /* of all its files */
+    /* The files with the lowest path hashes, in ascending order. */
+    struct rollout_sample samples[ROLLOUT_SAMPLES_MAX];
     size_t sample_count;
 };
 
@@ -286,8 +307,9 @@ struct rollout_loss {
 struct rollout_losses {
     struct rollout_loss attempts[ROLLOUT_LOSSES_MAX]; /* oldest first */
     size_t count;
-    struct rollout_hosts canaries; /* have failed since the last confirmation, and go first */
-    uint32_t retries;              /* uses of "rollout retry" since then */
+    /* Hosts that have failed since the last confirmation; they are admitted first. */
+    struct rollout_hosts canaries;
+    uint32_t retries; /* uses of "rollout retry" since the last confirmation */
     /* For display: the hosts that are failing or unreachable, and a few of their names. */
     uint32_t lost;
     char lost_hosts[ROLLOUT_TEXT_SIZE];
@@ -296,12 +318,14 @@ struct rollout_losses {
 
 bool rollout_losses_contain(const struct rollout_losses *losses, uint64_t number);
 
-/* Failed attempts in a row that hosts have shown, and that share changes. */
+/* A series of failed attempts that have changes in common (cluster/fleet/rollout/repeats.h). An
+ * attempt counts only if a host may have shown its files, and not if all its hosts rejected them
+ * beforehand. */
 struct rollout_repeats {
     uint32_t count;
-    kv_time until; /* the next attempt waits so long, by the leader's wall clock */
+    kv_time until; /* the next attempt waits until this time of the leader's wall clock */
     struct rollout_change last;
-    uint64_t shared; /* a bit for each sample of last that the attempt before it had too */
+    uint64_t shared; /* bit i: the attempt before last also had last.samples[i] */
 };
 
 /* Level 9. Under a limit, the hosts of an attempt that has ended unconfirmed return in waves. Until
@@ -312,59 +336,74 @@ struct rollout_way_back {
      * lack hosts. 0: there is no way back, and the other fields are 0 too. */
     kv_rev listed;
     uint32_t total; /* hosts that the attempt had admitted */
-    uint32_t left;  /* those that wait for their wave, or are in the current one */
-    kv_rev undo;    /* UNDOING with WAIT_WAY_BACK: as in the coming result */
+    uint32_t left;  /* hosts that wait for their wave, or are in the current wave */
+    kv_rev undo;    /* UNDOING with WAIT_WAY_BACK: rollout_result.undo of the result to come */
 };
 
 struct rollout_record {
     struct rollout_policy policy;
     enum rollout_request request;
-    struct rollout_action requested; /* it ends with the request */
+    struct rollout_action requested; /* who made the request; cleared together with it */
     struct rollout_action ending;    /* the abort or promotion whose result is still missing */
-    /* Level 9. The request, ABORT or PROMOTE, ignores the limit. During a way back, such an ABORT
-     * only releases the remaining hosts, unless a promotion waits for them. It ends with the
-     * request. UNSET is always at once. */
+    /* Level 9. The request, which is ABORT or PROMOTE, ignores max_parallel. During a way back, an
+     * ABORT with this flag only releases the remaining hosts, unless a promotion is waiting for
+     * that way back to end. The flag is cleared together with the request. UNSET always ignores the
+     * limit. */
     bool is_at_once;
     enum rollout_state state;
-    /* No host is sent an older state. A new record has the cluster's newest revision here, its
-     * policy, and zeros in all other fields. */
+    /* No host is sent a state older than this revision. In a new record, confirmed is the cluster's
+     * newest revision, policy is set, and all other fields are zero. */
     kv_rev confirmed;
     /* The last revision with the confirmed state. It stays set after ROLLOUT_FAILED, also in IDLE.
-     * 0: the revision before changed/FOLDER, or the newest. */
+     * If it is 0, the base is the revision before changed/FOLDER was created, or without that key
+     * the newest revision. */
     kv_rev base;
-    /* RUNNING, UNDOING: the changes that have no result yet. first stays set in IDLE if an attempt
-     * has ended without one, or a retry waits for its attempt. */
+    /* RUNNING, UNDOING: the range of the changes that have no result yet. first stays set in IDLE
+     * if an attempt has ended without a result, or if a retry waits for its attempt. */
     kv_rev first, target;
     uint32_t step; /* from 0 */
     struct rollout_progress progress;
-    char cause[ROLLOUT_TEXT_SIZE];                      /* UNDOING; or see rollout_wait */
+    /* UNDOING: why the attempt failed. RUNNING: the key of an unfinished file (rollout_wait). */
+    char cause[ROLLOUT_TEXT_SIZE];
     struct rollout_result results[ROLLOUT_RESULTS_MAX]; /* newest first */
     size_t result_count;
     uint64_t confirmed_total, failed_total; /* of results */
-    kv_rev returned;      /* reserved by the last attempt that hosts must return from; or 0 */
-    uint32_t withdrawals; /* partial ones by plain saves, since the last confirmation */
-    kv_rev reverted;      /* after base: the edits up to it have left no difference; 0: none */
+    /* The revision under which hosts get the confirmed files back: rollout_reserved_revision of the
+     * last attempt that had admitted hosts and ended unconfirmed; or 0. */
+    kv_rev returned;
+    /* Attempts since the last confirmation that ended because plain saves took a part of their
+     * change back. */
+    uint32_t withdrawals;
+    /* A revision after base. The edits up to this revision have cancelled each other, so their jobs
+     * do not prevent an undo. 0: none. */
+    kv_rev reverted;
     kv_rev ignored;  /* while changed/FOLDER has this mod revision, its changes need no rollout */
-    bool is_aborted; /* UNDOING: whichever jobs have made the changes */
-    /* The last attempt that plain saves have ended after it had reached hosts; or target is 0. It
-     * is only displayed: waits follow the next attempt. */
+    bool is_aborted; /* UNDOING: undo the changes even if several jobs have made them */
+    /* The last attempt that had reached hosts when plain saves took its change back; otherwise
+     * target is 0. This field is only displayed: "concordfs wait" follows the next attempt
+     * instead. */
     struct rollout_result withdrawn;
-    /* Hosts that restarted or failed attempts since the last result have admitted, and that have
-     * left without a verdict. */
+    /* The number of admitted hosts that have left without a verdict, summed over the attempts that
+     * have restarted or failed since the last result. */
     uint32_t departed;
-    uint32_t shutdowns; /* attempts since the last result that clean stops have ended */
-    /* RUNNING: the last attempt that has reached ROLLOUT_WAIT_VANISHED, with those hosts in cause;
-     * or target is 0. It outlasts restarts, or heartbeats would hide it from waits. */
+    /* Attempts since the last result that ended because their hosts stopped cleanly. */
+    uint32_t shutdowns;
+    /* RUNNING: the last attempt that has reached ROLLOUT_WAIT_VANISHED, with the vanished hosts in
+     * its cause; otherwise target is 0. The field survives a restart of the attempt. Each write of
+     * a heartbeat key in the folder restarts such an attempt and resets progress, so "concordfs
+     * wait" could otherwise miss the state. */
     struct rollout_result untested;
     struct rollout_repeats repeats;
     struct rollout_losses losses;
     /* The target of the last attempt that ROLLOUT_REQUEST_RESTART has ended, or 0. It
      * tells the command whether its request had an effect. */
     kv_rev restarted;
-    /* Level 9, RUNNING: PROMOTE has met a limit. The attempt admits all hosts in waves, without
-     * bakes or failures, and then ends as ROLLOUT_PROMOTED. An abort or a withdrawal can end it. */
+    /* Level 9, RUNNING: PROMOTE was requested under a limit. The attempt admits all hosts in waves,
+     * without bakes and whatever hosts fail, and then ends as ROLLOUT_PROMOTED. An abort or a
+     * withdrawal can end it earlier. */
     bool is_promoted;
-    /* When the newest pause during which it was promoted began, or 0. A later pause stops it. */
+    /* If the attempt was promoted during pauses: the time at which the newest of them began;
+     * otherwise 0. The promotion overrides those pauses, but a pause that begins later stops it. */
     uint64_t overridden_pauses;
     struct rollout_way_back way_back;
 };
@@ -379,7 +418,8 @@ static inline bool rollout_has_target(const struct rollout_record *record)
     return record->state == ROLLOUT_RUNNING || record->state == ROLLOUT_UNDOING;
 }
 
-/* The policy may have lost steps meanwhile. */
+/* step may lie beyond the last step, because "rollout set" can shorten the policy during an
+ * attempt. */
 static inline bool rollout_is_in_last_step(const struct rollout_record *record)
 {
     return record->step + 1 >= record->policy.step_count;
@@ -391,8 +431,10 @@ static inline bool rollout_has_reached_all(const struct rollout_record *record)
     return rollout_is_in_last_step(record) && !record->progress.queued;
 }
 
-/* Returns the revision for a return (feed.h) from the target. It is no change of the folder and no
- * later target, because the writes that start an attempt and admit a host come first. */
+/* Returns the revision under which a host that leaves the target gets the confirmed files back (a
+ * return, feed.h). No other state of the folder can have this number: after the target, the leader
+ * writes once to start the attempt and once more to admit a host. So the next change of the folder
+ * and the next target both have higher revisions. */
 static inline kv_rev rollout_reserved_revision(const struct rollout_record *record)
 {
     return record->target + 1;
@@ -411,29 +453,32 @@ enum rollout_phase {
     ROLLOUT_PHASE_BAKING,
     ROLLOUT_PHASE_NO_HOSTS,
     ROLLOUT_PHASE_UNDOING,
-    ROLLOUT_PHASE_FAILED,     /* the folder keeps changes that have failed */
-    ROLLOUT_PHASE_BLOCKED,    /* by lost hosts, a delay, or an unfinished replacement */
-    ROLLOUT_PHASE_UNTESTED,   /* it is held only for hosts that have vanished */
-    ROLLOUT_PHASE_PAUSED,     /* ROLLOUT_WAIT_PAUSED. In IDLE, a pause leaves the phase as it is */
-    ROLLOUT_PHASE_GOING_BACK, /* ROLLOUT_WAIT_WAY_BACK. The same holds for a way back */
+    ROLLOUT_PHASE_FAILED,   /* the folder keeps changes that have failed */
+    ROLLOUT_PHASE_BLOCKED,  /* by lost hosts, a delay, or an unfinished replacement */
+    ROLLOUT_PHASE_UNTESTED, /* the change is held only for hosts that have vanished */
+    ROLLOUT_PHASE_PAUSED,   /* the attempt is in ROLLOUT_WAIT_PAUSED */
+    /* The attempt is in ROLLOUT_WAIT_WAY_BACK. */
+    ROLLOUT_PHASE_GOING_BACK,
     ROLLOUT_PHASE_ENDED,
 };
 
-/* has_changes: changed/FOLDER exists. */
+/* has_changes: changed/FOLDER exists. In IDLE, neither a pause nor a way back affects the
+ * result. */
 enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes);
 const char *rollout_phase_name(enum rollout_phase phase);
 
 void rollout_record_encode(const struct rollout_record *record, struct buf *ret);
 bool rollout_record_decode(struct bytes from, struct rollout_record *ret) MUST_USE;
-/* Removes what the commands of hosts have printed (hook_output.h). Returns true if record had any. */
+/* Removes the output of the hosts' hooks (hook_output.h). Returns true if record had any. */
 bool rollout_record_cut_output(struct rollout_record *record);
-/* Returns the result of the change at revision, or NULL if it has none yet, or no longer. */
+/* Returns the result of the change at revision. Returns NULL if the change has no result yet, or if
+ * newer results have displaced it. */
 const struct rollout_result *rollout_result_of(const struct rollout_record *record,
                                                kv_rev revision);
 
 /* Appends the name of the pin that keeps the folder's state of revision. */
 void rollout_pin_name(kv_rev revision, struct buf *ret);
-/* Returns the revision of such a name, or 0. */
+/* Returns the revision in a name made by rollout_pin_name, or 0 for any other name. */
 kv_rev rollout_pin_revision(struct bytes name);
 
 /* ---- guards ---- */
@@ -444,7 +489,7 @@ kv_rev rollout_pin_revision(struct bytes name);
 
 void rollout_guard_key(const struct history_scope *scope, struct buf *ret);
 void rollout_guard_value(kv_rev base, struct bytes guard, struct buf *ret);
-/* Returns 0 if value has no base before mod_revision. */
+/* Returns the base in a guard's value, or 0 if it is missing or is not before mod_revision. */
 kv_rev rollout_guard_base(struct bytes value, kv_rev mod_revision);
 
 /* ---- admitted hosts ---- */
@@ -461,8 +506,9 @@ enum rollout_admission {
 struct rollout_admitted {
     kv_rev target;
     struct bytes hosts; /* each: the number, big-endian, and enum rollout_admission */
-    /* The test that hosts are asked for (host_report.h). It rises when an attempt begins,
-     * with no hosts yet, after each bake, and at times on a way back. */
+    /* The number of the test that hosts are to run (host_report.h). It rises at the beginning of an
+     * attempt, while the list of hosts is still empty, after each bake, and at times on a way
+     * back. */
     uint64_t test;
     /* Level 9, under a limit: the hosts that were last admitted or released together, in the format
      * of hosts. */
@@ -476,7 +522,7 @@ void rollout_admitted_encode(const struct rollout_admitted *admitted, struct buf
 bool rollout_admitted_decode(struct bytes from, struct rollout_admitted *ret) MUST_USE;
 enum rollout_admission rollout_admitted_find(const struct rollout_admitted *admitted,
                                              uint64_t host);
-/* host must be above all that hosts has. */
+/* Appends host to the list. Its number must be higher than all numbers in hosts. */
 void rollout_admitted_append(uint64_t host, enum rollout_admission admission, struct buf *hosts);
 
 #endif

@@ -14,7 +14,8 @@ static const struct {
              [ROLLOUT_ACTION_PROMOTE] = {"promote", "promoted"},
              [ROLLOUT_ACTION_ABORT] = {"abort", "aborted"},
              [ROLLOUT_ACTION_RETRY] = {"retry", "retried"},
-             /* Only the leader knows whether it has an effect. */
+             /* Only "requested": the command records the action before the leader decides whether a
+              * restart has an effect. */
              [ROLLOUT_ACTION_RESTART] = {"restart", "restart requested"},
              [ROLLOUT_ACTION_HURRY] = {"hurry", "undo hurried"}};
 

@@ -27,7 +27,7 @@ void rollout_action_encode(const struct rollout_action *action, struct buf *ret)
 struct rollout_action rollout_action_decode(struct bytes from);
 /* Returns a name such as "abort". kind is not NONE. */
 const char *rollout_action_name(enum rollout_action_kind kind);
-/* Appends "aborted by USER@HOST: REASON", as far as these are known. */
+/* Appends "aborted by USER@HOST: REASON", without the author or the reason if it is empty. */
 void rollout_action_format(const struct rollout_action *action, struct buf *ret);
 
 /* Reads the next action of a folder at, above or below wanted. *ret_folder borrows from the list.

@@ -1,10 +1,11 @@
 /* The value of edits/FOLDER (rollout.h): the last edits of a folder with a policy, and their job
- * (job.h). Apply keeps it from LEVEL_SAFEGUARDS on, so no compaction hides who has edited.
+ * (job.h). Apply maintains the key from LEVEL_SAFEGUARDS on. So the leader knows who has edited the
+ * folder even if a compaction has removed the notes of those revisions.
  *
  * An edit is a revision that changes the folder, unless it is a save of only keys with a lease and
  * swap files, or is a rollback of the leader. The encoding is described in mvcc/FORMAT.
  *
- * Pure. These are rules of apply.
+ * Pure. Apply uses these functions, so their results must not change without a feature level.
  */
 #ifndef PROTO_ROLLOUT_EDITS_H
 #define PROTO_ROLLOUT_EDITS_H

@@ -69,7 +69,7 @@ bool rollout_pause_covers(const struct rollout_pause *pause, struct bytes key)
            (key.size + 1 == pause->folder.size && bytes_starts_with(pause->folder, key));
 }
 
-/* Appends the pauses for whose folder matches(that folder, folder) is true. Returns their count. */
+/* Appends each pause for which matches(pause.folder, folder) is true. Returns their count. */
 static size_t keep(struct bytes list, bool (*matches)(struct bytes, struct bytes),
                    struct bytes folder, struct buf *ret)
 {

@@ -1,5 +1,6 @@
 /* The folders that "rollout pause" has paused, from LEVEL_PAUSES on. One key lists them all, so
- * that apply and the leader need a single read or comparison. It is absent if there is no pause.
+ * that apply and the leader need a single read or comparison. The key is absent if no folder is
+ * paused.
  *
  * While a folder is paused, apply refuses a credential's publish that would change anything in it
  * (mvcc/store/publishers.h), and no overlapping policy advances. Only commands on members write the
@@ -12,7 +13,7 @@
  * The encoding is described in mvcc/FORMAT. Readers skip unknown fields, and stop at a wire error.
  * Results borrow from the list. No text is escaped.
  *
- * Pure. The lookups are rules of apply.
+ * Pure. Apply uses the lookups, so their results must not change without a feature level.
  */
 #ifndef PROTO_ROLLOUT_PAUSE_H
 #define PROTO_ROLLOUT_PAUSE_H
@@ -32,8 +33,8 @@ struct rollout_pause {
 /* Reads the next pause. Returns false at the end of the list. */
 bool rollout_pauses_next(struct cursor *list, struct rollout_pause *ret) MUST_USE;
 
-/* Each lookup returns false if there is no such pause. Otherwise it sets *ret, which may be NULL, to
- * the first one. */
+/* Each lookup returns false if no pause matches. Otherwise it stores the first matching pause in
+ * *ret, unless ret is NULL. */
 
 /* Finds the pause of exactly this folder. */
 bool rollout_pauses_find(struct bytes list, struct bytes folder, struct rollout_pause *ret);
@@ -45,8 +46,8 @@ bool rollout_pause_covers(const struct rollout_pause *pause, struct bytes key);
 
 /* The next three append a new list to ret. */
 
-/* Adds pause, or replaces that of its folder. The caller has checked the sizes of its texts.
- * Returns false, and appends nothing, if the list is full. */
+/* Adds pause, or replaces the existing pause of the same folder. The caller has checked the sizes
+ * of the texts. Returns false, and appends nothing, if the list is full. */
 bool rollout_pauses_put(struct bytes list, const struct rollout_pause *pause,
                         struct buf *ret) MUST_USE;
 /* Removes the pause of exactly this folder. If the result is empty, the caller deletes the key. */
@@ -56,7 +57,7 @@ void rollout_pauses_keep_overlapping(struct bytes list, struct bytes folder, str
 
 /* Appends "paused by USER@HOST since 2026-01-31T12:00:00Z: REASON". */
 void rollout_pause_format(const struct rollout_pause *pause, struct buf *ret);
-/* Returns DENIED, with the text for a publish that pause has stopped. */
+/* Returns DENIED, and sets err to the message for a publish that is refused because of pause. */
 enum err_code rollout_pause_refuse(const struct rollout_pause *pause, struct err *err);
 
 #endif

@@ -396,7 +396,7 @@ static bool get_lists(struct bytes from, struct rollout_record *ret)
     return is_valid && !cursor.failed;
 }
 
-/* Checks the order of revisions in the invariants of rollout.h. */
+/* Checks that the revisions are in the order that the invariants of rollout.h require. */
 static bool has_ordered_revisions(const struct rollout_record *record)
 {
     if (record->confirmed < 0 || record->first < 0 || record->target < 0 ||

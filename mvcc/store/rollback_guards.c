@@ -39,9 +39,12 @@ enum err_code rollback_guards_check(struct txn *txn, const struct history_change
                    change->unchanged_since);
 }
 
-/* Decides whether the new guard takes over the base of the earlier one, so that a rollback undoes
- * both publishes. A rollback writes any attributes, so a credential may do this only if nobody has
- * changed the folder in between. */
+/* Decides whether the new guard takes over the base of the earlier guard, so that a rollback undoes
+ * both publishes.
+ *
+ * A credential may do this only if nobody has changed the folder between the two publishes. Unlike
+ * a credential's publish, a rollback can write any attributes. If an operator had removed a set-ID
+ * bit in between, for example, the credential could bring it back with a rollback. */
 static enum err_code may_continue(struct txn *txn, const struct history_source *source,
                                   const struct history_change *change, const struct stored *earlier,
                                   bool *ret)

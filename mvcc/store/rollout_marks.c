@@ -39,7 +39,7 @@ void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *v
     struct buf *folders = &txn->store->rollout_folders;
     if (bytes_equal(key, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY))) {
         buf_assign(folders, value ? *value : BYTES_EMPTY);
-        txn->marks = (struct rollout_marks){0}; /* they were places in the old list */
+        txn->marks = (struct rollout_marks){0}; /* their bits are indexes into the old list */
         return;
     }
     if (!value && MUTANT(ROLLOUT_MISSES_DELETES))
@@ -100,8 +100,9 @@ static bool has_kind(const struct txn *txn, size_t place, enum rollout_mark_kind
     return txn->marks.bits[kind][place / 64] >> place % 64 & 1;
 }
 
-/* Marks the folder if txn has changed it. A change of a transient file may also write its own
- * record and that of its folder, so records count as files only if no transient file has
+/* Marks the folder if txn has changed it. A change of a transient file (a swap file, or a key with
+ * a lease) may also write the attribute records of that file and of its folder. Such a change must
+ * not count as an edit, so changed records count as changed files only if no transient file has
  * changed. */
 static enum err_code settle_folder(struct txn *txn, struct bytes folder, size_t place,
                                    struct err *err)

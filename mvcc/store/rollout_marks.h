@@ -1,8 +1,9 @@
 /* The apply rule of rollouts (proto/rollout.h): a revision that changes a folder with a policy also
- * puts that folder's key below ROLLOUT_CHANGED_PREFIX. So no change can reach a feed before it is
- * known to be unconfirmed, whatever has made it. From LEVEL_SAFEGUARDS on, an edit also updates the
- * key below ROLLOUT_EDITS_PREFIX (proto/rollout_edits.h), and any change creates it, so that its
- * create_revision shows how far back the record of edits is complete.
+ * puts that folder's key below ROLLOUT_CHANGED_PREFIX, the *mark*. So no change, whichever program
+ * has made it, can reach a feed before it is known to be unconfirmed. From LEVEL_SAFEGUARDS on, an
+ * edit also updates the folder's key below ROLLOUT_EDITS_PREFIX (proto/rollout_edits.h). Any
+ * change, even one that is no edit, creates that key if it is missing, so that its create_revision
+ * shows how far back the record of edits is complete.
  *
  * Only the store's writer calls these functions. Errors: IO, CORRUPT.
  */
@@ -33,11 +34,12 @@ enum err_code rollout_marks_load(const struct view *view, kv_rev revision, struc
  * that is put or deleted. */
 void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *value,
                         int64_t lease);
-/* Puts the keys, after the last change of txn. They are charged to the quota, but never refused. */
+/* Puts the mark and the edits key of each changed folder. Call it after the last change of txn. The
+ * keys are charged to the quota, but never refused. */
 enum err_code rollout_marks_settle(struct txn *txn, struct err *err) MUST_USE;
 /* From LEVEL_WAVES on, refuses the leader's undo of a rollout with CONFLICT if the record is no
- * longer ROLLOUT_UNDOING. A delayed one would otherwise revert files that were promoted meanwhile.
- * Any other change passes. */
+ * longer ROLLOUT_UNDOING. Otherwise an undo that was delayed on its way to the log would revert
+ * files that an operator has promoted meanwhile. Any other change passes. */
 enum err_code rollout_marks_check_undo(struct txn *txn, const struct history_change *change,
                                        struct err *err) MUST_USE;
 
