@@ -22,8 +22,9 @@ bool rollout_view_decode(const struct kv_item *record, const struct kv_item *cha
         view->ignored_first = changed->create_revision;
         return true;
     }
-    /* The mark (changed/FOLDER) may begin with an undo that is confirmed already, if an edit has
-     * followed it. Only the changes after that wait. */
+    /* If an edit follows an undo before the leader has confirmed the undo, the mark
+     * (changed/FOLDER) stays, and spans both. Only the changes after the confirmed revision are
+     * waiting. */
     kv_rev confirmed = view->record.confirmed;
     view->waiting_first =
         changed->create_revision > confirmed ? changed->create_revision : confirmed + 1;
@@ -144,9 +145,12 @@ const struct rollout_view *rollout_overview_holder(const struct rollout_overview
     return NULL;
 }
 
-/* The report tells which files the host has. The list only tells whether it may return yet: it has
- * hosts that the change has not reached, and a wave lacks those that were released at once. A
- * credential for a subfolder cannot read the list, and then finds no host that has the target. */
+/* The host's report tells which files it has. The stored list of admitted hosts only tells whether
+ * the host may return yet. The list cannot replace the report: it includes hosts that the change
+ * has not reached, and the stored wave omits hosts that were released at once.
+ *
+ * A credential for a subfolder cannot read the list. target is then 0, so no host is found to have
+ * the target. */
 static enum way_back_place place_in(const struct rollout_view *view, uint64_t number,
                                     const struct host_report *report, bool is_connected)
 {

@@ -12,10 +12,11 @@ struct rollout_view {
     struct rollout_record record;         /* without a stored one: zeros, and ENDED */
     kv_rev create_revision, mod_revision; /* of the record; 0: there is none */
     kv_rev waiting_first, waiting_last;   /* the changes that no rollout has taken; 0: none */
-    kv_rev ignored_first;                 /* instead, if they need none (rollout_record.ignored) */
-    kv_rev revision;                      /* the view has all changes up to it */
-    struct rollout_admitted admitted;     /* only in an overview */
-    bool is_paused;                       /* a pause overlaps the folder */
+    /* Replaces waiting_first if those changes need no rollout (rollout_record.ignored). */
+    kv_rev ignored_first;
+    kv_rev revision;                  /* the view has all changes up to it */
+    struct rollout_admitted admitted; /* only in an overview */
+    bool is_paused;                   /* a pause overlaps the folder */
 };
 
 /* Returns the view of a paused folder that has no record. */
@@ -54,8 +55,9 @@ const struct rollout_view *rollout_overview_find(const struct rollout_overview *
 /* Returns a folder with a policy that concerns the hosts of prefix, or NULL. */
 const struct rollout_view *rollout_overview_policy(const struct rollout_overview *overview,
                                                    struct bytes prefix);
-/* Returns the last revision up to revision that the client mounts of prefix are meant to get:
- * the one before any changes that need no rollout. */
+/* Returns the last revision up to revision that the client mounts of prefix are meant to get. If
+ * the waiting changes need no rollout (ignored_first), they are not sent, so the result is the
+ * revision before them. */
 kv_rev rollout_overview_expected(const struct rollout_overview *overview, struct bytes prefix,
                                  kv_rev revision);
 /* Returns the folder whose rollout keeps revision from the client mount with this id and prefix, or
@@ -66,14 +68,14 @@ const struct rollout_view *rollout_overview_holder(const struct rollout_overview
 
 /* Where a host is on a way back (rollout_way_back). */
 enum way_back_place {
-    WAY_BACK_NONE,         /* it has never shown the stopped change, or is back */
-    WAY_BACK_KEEPS_CHANGE, /* its wave has not come, or cannot reach it */
-    WAY_BACK_GOING,        /* it is released, and its hooks have no result for the return yet */
+    WAY_BACK_NONE,         /* the host has never shown the stopped change, or is back */
+    WAY_BACK_KEEPS_CHANGE, /* the host's wave has not come, or the host is not connected */
+    WAY_BACK_GOING, /* the host is released, and its hooks have no result for the return yet */
     WAY_BACK_PLACE_COUNT
 };
 
-/* Returns the place of the host with this id and prefix. report is its last one, and is about the
- * files of this cluster. */
+/* Returns the place of the host with this id and prefix. report is the host's last report, and must
+ * be about the files of this cluster. */
 enum way_back_place rollout_overview_place(const struct rollout_overview *overview, struct bytes id,
                                            struct bytes prefix, const struct host_report *report,
                                            bool is_connected);

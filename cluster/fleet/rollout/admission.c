@@ -44,13 +44,16 @@ static unsigned rank_of(const struct roster_host *host)
 }
 
 /* Returns true if the admission of a host must wait for its test of the confirmed files. This holds
- * for a failing host too, since its failure may be older than the test. It may have recovered
- * since, or still show a failed change, whose return the target would overtake. */
+ * for a failing host too, since its failure may be older than the test. The host may have recovered
+ * since. Or it may still show an earlier failed change, and would then get the target without first
+ * returning to the confirmed files. */
 static bool awaits_test(const struct census *census, const struct census_entry *entry)
 {
     if (!census_is_testing(census, entry->host) || census_is_test_overdue(census, entry->host))
         return false;
-    /* A sync client that kept its failed output would then look unaffected. */
+    /* A lost sync client is awaited even if it has a problem. If it skipped the return, and the
+     * target gave the same output as the failed change, its output would not change, and it would
+     * look unaffected. */
     bool must_return = entry->host->presence.entry->report.output_changed &&
                        rollout_losses_contain(&census->input->record->losses, entry->host->number);
     return must_return || census_may_answer(census, entry->host);
@@ -89,8 +92,9 @@ static void add_host(struct admission *admission, struct census_entry *entry)
     admission->added++;
 }
 
-/* Admits a host, or reserves a place for it while tests or a wave are awaited. Without that
- * reservation, the host that tests least would be admitted first. */
+/* Admits a host, or reserves a place for it while tests or a wave are awaited. Without the
+ * reservation, the place would go to the host that answers first, which is the host with the fewest
+ * commands to test. */
 static void give_place(struct admission *admission, struct census_entry *entry)
 {
     const struct census *census = admission->census;
@@ -134,8 +138,8 @@ bool admission_choose(struct admission *admission, enum role last, struct pool p
     return !wanted;
 }
 
-/* A repeated change gets the same host, which limits its damage. But that host may be beyond
- * repair, so each retry selects the next. */
+/* Each attempt chooses the same failing host, so a repeated bad change harms no further host. But
+ * that host may be beyond repair, so each "rollout retry" moves on to the next host. */
 bool admission_choose_failing(struct admission *admission, struct pool pool)
 {
     const struct census *census = admission->census;

@@ -1,6 +1,6 @@
-/* Chooses the hosts that one decision of a rollout admits. steps.c tells how many it wants, and of
- * which kind. This file applies their order, and what delays them: tests, waves and pauses. The
- * rules are in steps.h.
+/* Chooses the hosts that one decision of a rollout admits. steps.c says how many hosts it wants,
+ * and of which kind. This file picks them in the order of admission, and delays them for tests,
+ * waves and pauses. The rules are in steps.h.
  *
  * Pure.
  */
@@ -9,7 +9,7 @@
 
 #include "cluster/fleet/rollout/census.h"
 
-/* The hosts of which one must succeed. Zeroed memory: all. */
+/* A set of hosts from which a step needs one success. Zeroed memory selects all hosts. */
 struct pool {
     const char *group; /* NULL: any */
     bool is_of_lost;
@@ -30,11 +30,12 @@ struct admission {
 
 /* Borrows census, whose roles must be final. */
 struct admission admission_begin(struct census *census);
-/* Chooses up to wanted hosts that have a role up to last. Returns true if it has found so many. */
+/* Chooses up to wanted hosts that have a role up to last. Returns true if it has found all wanted
+ * hosts. */
 bool admission_choose(struct admission *admission, enum role last, struct pool pool, size_t wanted);
 /* Chooses one host that fails on the confirmed state, and returns false if there is none. */
 bool admission_choose_failing(struct admission *admission, struct pool pool);
-/* Adds all hosts whose commands fail on the confirmed state, outside the wave. */
+/* Adds all hosts whose commands fail on the confirmed state. They take no place in the wave. */
 void admission_add_all_failing(struct admission *admission);
 /* Appends the lists of rollout_admitted as they are now. */
 void admission_list(const struct admission *admission, struct buf *hosts, struct buf *wave);

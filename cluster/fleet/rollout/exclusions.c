@@ -24,9 +24,10 @@ static bool first_name_matches(const char *glob, const char *path)
     return matches;
 }
 
-/* Lets two stars before a slash stand for any number of folders. Only the last such place is tried
- * again, so the comparisons are at most the product of both depths. This is not in path_pattern.h,
- * because the sync clients of all releases must read their rules alike. */
+/* Lets two stars before a slash stand for any number of folders. After a mismatch, only the last
+ * pair of stars takes one more folder, so the number of comparisons is at most the depth of glob
+ * times that of path. This is not in path_pattern.h, because the sync clients of all releases must
+ * read their rules alike. */
 static bool matches_at_any_depth(const char *glob, const char *path)
 {
     const char *retry_glob = NULL, *retry_path = NULL;

@@ -7,9 +7,9 @@
 
 #include "proto/history.h"
 
-/* Shell patterns. One without a '/' matches a name at any depth, any other a path from the top of
- * the tree. A final '/' restricts it to folders. As in git, a name that is only two stars matches
- * any number of folders. */
+/* Shell patterns. A pattern without a '/' matches a name at any depth. Any other pattern matches a
+ * path from the top of the tree. A final '/' restricts a pattern to folders. As in git, a name that
+ * is only two stars matches any number of folders. */
 struct exclusions {
     const char **patterns;
     size_t count;

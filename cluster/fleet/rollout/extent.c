@@ -82,8 +82,8 @@ static void add_prefix(struct buf *prefixes, struct bytes prefix)
     buf_append(prefixes, bytes_of(&hash, sizeof hash));
 }
 
-/* Adds the folders that contain difference, and makes it the last one. Differences arrive in order,
- * so the folders above the previous one are known already. */
+/* Adds the folders that contain difference to prefixes, and stores its key in last. Differences
+ * arrive in order, so the folders above the previous key in last are known already. */
 static void add_prefixes(struct buf *prefixes, struct buf *last,
                          const struct history_difference *difference)
 {
@@ -104,14 +104,15 @@ static void add_difference(struct extent *extent, struct bytes folder,
 {
     size_t files_size = extent->edited.size + extent->leased.size;
     if (!difference->is_directory && difference->key.size < folder.size) {
-        buf_assign(&extent->last, difference->key); /* it only has the name of the folder */
+        buf_assign(&extent->last, difference->key); /* a file with the folder's name, not in it */
         return;
     }
     enum extent_kind kind = add_file(extent, difference);
     if (kind > extent->kind)
         extent->kind = kind;
     add_prefixes(&extent->prefixes, &extent->last, difference);
-    /* A file's link count also changes with a name in another folder. */
+    /* A changed link count alone is not a change that the folder shows: the count also changes when
+     * a hard link is made in another folder. */
     bool is_shown = difference->aspects & ~(unsigned)(HISTORY_MTIME | HISTORY_LINKS);
     if (is_shown && extent->edited.size + extent->leased.size > files_size)
         add_prefixes(&extent->file_prefixes, &extent->last_file, difference);
@@ -204,7 +205,9 @@ static const struct file *find_file(const struct buf *list, uint64_t path)
                : NULL;
 }
 
-/* A key that is rewritten all the time must not make each attempt a different one. */
+/* Returns the files by which attempts are compared. Keys with a lease count only if there are no
+ * edits. Otherwise a heartbeat key, which is rewritten all the time, would make each repeat of a
+ * change look like a different change. */
 static const struct buf *summarized_files(const struct extent *extent)
 {
     return extent_has_edits(extent) ? &extent->edited : &extent->leased;

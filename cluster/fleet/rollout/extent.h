@@ -1,6 +1,7 @@
-/* An extent records which files and subfolders of a folder differ between two states. A host whose
- * prefix is the same in both says nothing about the change, so it must not count as its success.
- * Rollouts also compare extents, to recognize a change that is repeated or taken back.
+/* An extent records which files and subfolders of a folder differ between two states. If nothing
+ * differs below a host's prefix, the host's result says nothing about the change, and must not
+ * count as a success of the change. Rollouts also compare extents, to recognize a change that is
+ * repeated or taken back.
  *
  * Pure.
  */
@@ -40,11 +41,12 @@ struct extent {
     /* private; sorted when complete */
     struct buf prefixes;       /* hashes of the folders that have a difference */
     struct buf file_prefixes;  /* the same for extent_changes_files */
-    struct buf last_file;      /* the key of the last of those */
+    struct buf last_file;      /* the key of the last difference in file_prefixes */
     struct buf edited, leased; /* files that differ in more than their times, except swap files */
 };
 
-/* Adds the next page of HISTORY_DIFF with want_digests for folder; NULL: it has failed. */
+/* Adds the next page of a HISTORY_DIFF query with want_digests for folder. page is NULL if the
+ * query has failed. */
 void extent_add(struct extent *extent, struct bytes folder, const struct history_result *page);
 /* Afterwards it is like zeroed memory. */
 void extent_release(struct extent *extent);
@@ -69,7 +71,7 @@ bool extent_has_sample(const struct extent *extent, struct rollout_sample sample
 bool extent_contains(const struct extent *extent, const struct rollout_change *change);
 
 /* What has become of the edits of an extent in a later state. An edit of the content is taken back
- * if the old content is there again. One that has changed only attributes is taken back if these
+ * if the old content is there again. An edit of only attributes is taken back if these attributes
  * have their old values. */
 enum extent_fate {
     EXTENT_KEPT,

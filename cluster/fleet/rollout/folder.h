@@ -7,24 +7,27 @@
  *
  * An inconclusive failure (steps.h) leads straight to IDLE, and leaves the folder as it is.
  *
- * Under a limit, a promoted attempt stays RUNNING for its waves. The hosts of one that ends
- * unconfirmed are released in waves too (waves.h). That way back runs beside the states. Until it
- * ends, waiting changes get no attempt, no host is admitted, and a restored folder stays UNDOING.
+ * Under a limit, a promoted attempt stays RUNNING for its waves. If an attempt ends unconfirmed,
+ * its hosts are released in waves too (waves.h). This way back runs independently of the states
+ * above. Until it ends, waiting changes get no attempt, no host is admitted, and a restored folder
+ * stays UNDOING.
  *
- * A rollout that cannot tell anything about its target takes the changes that wait, too: if it has
- * no host, is blocked, waits for a file, has only swap files, or has lost its target to a
- * compaction.
+ * Later changes normally wait for the running attempt. But if that attempt cannot prove anything
+ * about its target, it restarts and includes them. This happens if it has no host, is blocked,
+ * waits for a file, has only swap files, or has lost its target to a compaction.
  *
  * Invariants
- *   - Each write requires the record and the pauses to be as they were read. One that deletes the
- *     mark of changes requires that too, so no change is confirmed or taken unseen.
+ *   - Each write requires the record and the pauses to be as they were read. A write that deletes
+ *     the mark (changed/FOLDER) requires the same of the mark, so no change is confirmed or taken
+ *     into an attempt unseen.
  *   - During a pause, only a promotion starts an attempt, admits a host or confirms a target.
  *   - A restore requires the folder to be as it was in the target, except for keys with a lease
  *     and swap files. Without an abort, one job must have made all edits that remain. Apply also
  *     requires the state UNDOING (mvcc/store/rollout_marks.h).
- *   - All else is derived again from what is stored, so any leader can continue at any point.
- *   - A write that admits hosts or confirms requires that all edits were examined for a
- *     withdrawal, unless they never pause.
+ *   - Whatever the leader has only in memory is derived again from what is stored, so any leader
+ *     can continue at any point.
+ *   - A write that admits hosts or confirms requires that all edits were examined for a withdrawal.
+ *     The exception is a stream of saves that never pauses (folder_withdrawal.c).
  *   - A rollback is confirmed without an attempt only if it equals the confirmed state.
  *   - No host is admitted to a target that replaces a confirmed file by an unfinished one.
  *
@@ -36,10 +39,10 @@
 #include "cluster/fleet/rollout/rollouts.h"
 
 #define FOLDER_QUIET_MS 1000      /* after the last change */
-#define FOLDER_QUIET_MAX_MS 30000 /* after the first one, if they do not pause */
-#define FOLDER_ONCE_MS 60000      /* that a policy for one change waits for it */
-/* Partial ones by plain saves between two confirmations, or temporary files would starve every
- * change. */
+#define FOLDER_QUIET_MAX_MS 30000 /* after the first change, if changes do not pause */
+#define FOLDER_ONCE_MS 60000      /* a policy for one change waits this long for its change */
+/* How often, between two confirmations, plain saves may end an attempt by taking a part of its
+ * change back. Without a limit, temporary files that come and go could restart every attempt. */
 #define FOLDER_WITHDRAWALS_MAX 2
 
 struct rollout_folder;
@@ -65,7 +68,7 @@ struct rollout_folder *folder_new(const struct rollouts_options *options, struct
 struct bytes folder_prefix(const struct rollout_folder *folder);
 void folder_turn(struct rollout_folder *folder, const struct folder_stored *stored,
                  struct folder_turn *turn);
-/* Cancels its requests. Returns true if none is running; only then it may be freed. */
+/* Cancels the folder's requests. Returns true if none is running; only then may folder be freed. */
 bool folder_stop(struct rollout_folder *folder);
 void folder_free(struct rollout_folder *folder);
 

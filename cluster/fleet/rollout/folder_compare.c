@@ -76,11 +76,12 @@ const struct extent *folder_compare_waiting(struct work *work, kv_rev least)
     kv_rev from = folder_unchanged_through(work);
     CHECK(work->stored->changed);
     if (from < work->record.base)
-        from = work->record.base; /* the mark begins with a rollback that is confirmed */
+        from = work->record.base; /* the mark's first change is a rollback that is confirmed */
     return compare(work, &work->folder->waiting, from, least, work->stored->revision);
 }
 
-/* Returns true if a compaction has come after the revisions were chosen, and others may serve. */
+/* Returns true if the query has failed because a compaction came after its revisions were chosen,
+ * and a pin or a newer revision may be readable instead. */
 static bool was_overtaken(const struct work *work, const struct folder_diff *diff)
 {
     const struct task *task = &work->folder->task;

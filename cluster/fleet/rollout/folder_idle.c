@@ -3,9 +3,12 @@
 #include "proto/gaps.h"
 
 #define IGNORED_RECHECK_MS 30000 /* a host with a wider prefix may have enrolled */
-#define SAVED_REMOVAL_MS 3000    /* a new file appears only after a pause of one second */
+/* How long a plain save's removal of a file delays the attempt. A slow writer's replacement appears
+ * only a second after it is created, so FOLDER_QUIET_MS is too short. */
+#define SAVED_REMOVAL_MS 3000
 
-/* A file that was just removed may be about to be replaced. */
+/* Returns true if the waiting changes may be in the middle of replacing a file (a gap,
+ * proto/gaps.h): the file was just removed, or an unfinished file has taken its place. */
 static bool is_in_gap(const struct work *work, const struct extent *waiting)
 {
     struct rollout_folder *folder = work->folder;
@@ -29,7 +32,10 @@ enum readiness folder_examine_waiting(struct work *work)
     folder_observe(work, &folder->postponed, folder->first_change.value);
     if (folder_age_ms(work, &folder->postponed) >= GAP_MAX_MS)
         return READINESS_READY;
-    /* Only an edit can open a gap, but any change can be more than a swap file. */
+    /* Decides how recent the comparison must be. If it has found files already, only an edit can
+     * alter the outcome, by opening a gap. So while changes keep coming, it need only reach the
+     * last edit. If it has found only swap files and unfinished files, any change can add more, so
+     * it must reach the last change. */
     bool has_files = folder->waiting.extent.kind >= EXTENT_FILES;
     const struct extent *waiting = folder_compare_waiting(
         work, has_files && !is_quiet ? work->edits.last : changed->mod_revision);
@@ -37,7 +43,8 @@ enum readiness folder_examine_waiting(struct work *work)
         return READINESS_UNKNOWN;
     if (waiting->kind >= EXTENT_FILES || work->edits.last_command > folder->waiting.from)
         return is_in_gap(work, waiting) ? READINESS_NOT_YET : READINESS_READY;
-    /* The limits of both waits count from the next change. */
+    /* Nothing needs an attempt yet, so FOLDER_QUIET_MAX_MS and GAP_MAX_MS count from the next
+     * change. */
     folder->first_change.since_ms = work->turn->now_ms;
     folder->postponed = (struct observed){0};
     return READINESS_SCRATCH;
@@ -54,15 +61,16 @@ static bool has_wider_host(const struct work *work, const struct roster_view *ro
     return false;
 }
 
-/* For waiting changes that have left only scratch files, or nothing. Returns true if they need an
- * attempt all the same, because ignoring them would hold back more than those files. An attempt
- * without any difference needs no host, and is confirmed at once. */
+/* For waiting changes that have left only swap files and unfinished files, or nothing. Returns true
+ * if they need an attempt all the same, because ignoring them would hold back more than those
+ * files. An attempt without any difference needs no host, and is confirmed at once. */
 static bool needs_attempt(const struct work *work, const struct roster_view *roster)
 {
     const struct rollout_record *record = &work->record;
     const struct folder_diff *waiting = &work->folder->waiting;
-    /* The same job has gone on with edits that leave no difference, as with a temporary file. They
-     * have prevented its undo, which only the failure of another attempt can bring now. */
+    /* A job's change has failed, and the same job has gone on with edits that leave no difference,
+     * for example by creating and removing a temporary file. These later edits have prevented the
+     * undo. The change needs another attempt, because only a new failure can bring the undo now. */
     bool has_job_continued = work->edits.last > waiting->from &&
                              !extent_has_edits(&waiting->extent) && !folder_has_several_jobs(work);
     if (record->base && record->base < waiting->from)

@@ -119,7 +119,8 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
     *result = rollout_result_so_far(record);
     record->departed = record->shutdowns = 0;
     record->ending = (struct rollout_action){0};
-    /* A promotion in waves can still end in another way. */
+    /* A promotion in waves can still be aborted or withdrawn. The result must then not name the
+     * promotion as its cause. */
     if (result->action.kind == ROLLOUT_ACTION_PROMOTE && outcome != ROLLOUT_PROMOTED)
         result->action = (struct rollout_action){0};
     if (result->admitted && result->target > record->withdrawn.undo)
@@ -138,7 +139,8 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
     }
     record->confirmed_total += outcome < ROLLOUT_UNDONE;
     record->failed_total += outcome >= ROLLOUT_UNDONE;
-    /* No scrub reaches the log, so it gets no output of commands. */
+    /* The output of hooks may quote a secret, and a scrub cannot remove it from the member's log.
+     * So the log line omits it. */
     struct bytes cause = hook_output_omit(bytes_of_text(result->cause));
     buf_append_format(&work->folder->announcement, "the rollout of revision %" PRId64 " %s%.*s",
                       record->target,
@@ -161,8 +163,9 @@ void folder_enter_idle(struct work *work)
     folder_delete_admitted(work);
 }
 
-/* A policy for one change (is_once) ends here, unless later changes wait. If the mark spans both
- * confirmed and later changes, it has to stay, and base then tells where the later ones begin. */
+/* A policy for one change (is_once) ends here, unless later changes wait. If the mark
+ * (changed/FOLDER) spans both confirmed and later changes, the mark has to stay, and base then
+ * tells where the later changes begin. */
 void folder_confirm(struct work *work, kv_rev revision, bool is_unset)
 {
     struct rollout_record *record = &work->record;
@@ -188,7 +191,8 @@ void folder_confirm(struct work *work, kv_rev revision, bool is_unset)
     folder_write_record(work);
 }
 
-/* Without changes, a newer revision of the same state tells the attempt from the last one. */
+/* If no changes wait, as for a retry, the target is the newest revision. It has the same files as
+ * the last target, but its number tells the two attempts apart. */
 void folder_take_changes(struct work *work)
 {
     struct rollout_record *record = &work->record;

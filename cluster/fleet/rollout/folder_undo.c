@@ -2,8 +2,9 @@
  * restore of the base. A later turn sees it in the stored keys, and records the result.
  *
  * There are two ways. If apply has recorded the edits (proto/rollout_edits.h), undo_job knows which
- * jobs made them, and whether the rollback has happened. Otherwise undo_target has only the mark of
- * changes, and reads the note of the first change to tell the rollback from somebody's edit.
+ * jobs made them, and whether the rollback has happened. Otherwise undo_target has only the mark
+ * (changed/FOLDER), and reads the note of the first change after the target to tell the rollback
+ * from somebody's edit.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,7 +42,8 @@ void folder_on_restored(struct work *work)
 {
     struct rollout_folder *folder = work->folder;
     const struct task *task = &folder->task;
-    /* A compaction may have come after the sources were chosen. */
+    /* A compaction may have come after restore chose its revisions. The next try can then succeed
+     * with a pin or a newer revision. */
     bool was_overtaken = task->code == ERR_COMPACTED &&
                          (folder_is_compacted(work, task->change.unchanged_since) ||
                           task->change.revision != folder_readable(work, task->change.revision));
@@ -90,7 +92,9 @@ void folder_on_identified(struct rollout_folder *folder)
 
 /* ---- results ---- */
 
-/* reason says why nothing was undone, or is "". The log gets it even without the hosts' output. */
+/* Ends the attempt as ROLLOUT_FAILED. reason says why nothing was undone, or is "". It is appended
+ * to the cause, and separately to the log line, whose copy of the cause is cut where the output of
+ * a hook begins. */
 static void end_failed(struct work *work, const char *reason)
 {
     struct rollout_record *record = &work->record;
@@ -105,7 +109,8 @@ static void end_failed(struct work *work, const char *reason)
     folder_write_record(work);
 }
 
-/* The confirmation would send the undo to all hosts together, so it waits for a way back. */
+/* Confirms the restored folder. A confirmation sends the undo to all hosts together, so during a
+ * way back it waits until the last wave has ended. */
 static void confirm_undo(struct work *work, kv_rev undo)
 {
     struct rollout_record *record = &work->record;
@@ -119,8 +124,9 @@ static void confirm_undo(struct work *work, kv_rev undo)
     }
 }
 
-/* A rollback leaves swap files and keys with a lease as they are. They may be the cause of the
- * failure, so the result needs an attempt too, unless it equals the confirmed state. */
+/* Records the result after the rollback. A rollback leaves swap files and keys with a lease as they
+ * are, and these may be the cause of the failure. So the restored folder is confirmed only if it
+ * equals the confirmed state. Otherwise it needs an attempt of its own. */
 static void end_rolled_back(struct work *work)
 {
     const struct kv_item *changed = work->stored->changed;
@@ -130,10 +136,13 @@ static void end_rolled_back(struct work *work)
         folder_compare_later(work, undo, is_last ? work->stored->revision : undo);
     if (!rest)
         return;
-    /* The revisions in between had the failed files too, so a wait for one of them must fail. */
+    /* Swap files or keys with a lease have changed between the target and the undo. Those revisions
+     * had the failed files too, so the result covers them, and a wait for one of them fails. */
     if (changed && changed->create_revision < undo)
         work->record.target = undo - 1;
-    /* After a long way back, no pin may be possible for the undo. That of base then has to stay. */
+    /* During a long way back, later changes may follow the undo, and a compaction may remove its
+     * revision. The undo can then no longer be pinned. It stays unconfirmed, so that the pin of
+     * base is kept. */
     bool is_lost = !is_last && folder_is_compacted(work, undo);
     if (!extent_has_transients(rest) && !is_lost) {
         confirm_undo(work, undo);
@@ -162,7 +171,9 @@ static void try_restore(struct work *work)
     struct rollout_folder *folder = work->folder;
     struct rollout_record *record = &work->record;
     if (folder->lacks_space && record->progress.wait != ROLLOUT_WAIT_SPACE) {
-        folder->lacks_space = false; /* this write may fail too, and must not replace the undo */
+        /* The write below may fail for lack of space too. With the flag cleared, the next turn
+         * tries the undo again instead of repeating this write. */
+        folder->lacks_space = false;
         record->progress.wait = ROLLOUT_WAIT_SPACE;
         folder_write_record(work);
     } else if (work->are_edits_recorded && !record->is_aborted) {
@@ -190,7 +201,8 @@ static bool may_job_continue(const struct work *work)
            !MUTANT(ROLLOUT_UNDOES_RUNNING_JOB);
 }
 
-/* The last job may have taken back all that others have edited. */
+/* Undoes the attempt, unless that would remove edits of another job. Several jobs alone do not
+ * prevent the undo, because the last job may have taken back all edits of the others. */
 static void undo_unless_shared(struct work *work)
 {
     if (folder_has_several_jobs(work)) {

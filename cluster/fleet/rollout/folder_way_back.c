@@ -1,6 +1,7 @@
 /* Stores the way back from an attempt that has ended under a limit (rollout_way_back). waves.h
- * decides whom it releases. It runs beside the state of the folder, so that the undo need not wait:
- * a later save could prevent that. */
+ * decides which hosts are released. The way back runs independently of the state of the folder, so
+ * that the undo need not wait for the last wave. If it waited, a save in the meantime would prevent
+ * the undo. */
 #include "cluster/fleet/rollout/census.h"
 #include "cluster/fleet/rollout/folder_internal.h"
 #include "cluster/fleet/rollout/waves.h"
@@ -50,7 +51,8 @@ void folder_work_way_back(struct work *work)
         folder_end_way_back(work); /* without that list, feeds keep no host back */
         return;
     }
-    /* Members can send no return, so each wave would only wait for its time to run out. */
+    /* The confirmed state is compacted and has no pin, so members cannot send it to a released
+     * host. Each wave would only wait for its time to run out. */
     if (work->are_pins_known &&
         folder_is_compacted(work, folder_readable(work, work->record.base))) {
         folder_end_way_back(work);
@@ -58,7 +60,7 @@ void folder_work_way_back(struct work *work)
     }
     if (!input.roster)
         return;
-    /* With the target in them, the timers restart for each way back. */
+    /* The observed values include the target, so that both timers restart for each way back. */
     uint64_t target = (uint64_t)input.admitted.target;
     folder_observe(work, &folder->wave, hash_bytes(target, input.admitted.wave));
     folder_observe(work, &folder->troubled, hash_u64(target) + census_sum_troubled(&input));

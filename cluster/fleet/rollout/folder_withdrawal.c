@@ -5,9 +5,12 @@
 #include "proto/base/mutant.h"
 
 #define COMPARE_PAUSE_MS 500
-#define RACES_MAX 8 /* then saves that never pause no longer hold the attempt back */
+/* Each new edit forces a comparison before the attempt may advance. After this many in a row, plain
+ * saves no longer force one, so that saves that never pause cannot hold the attempt back. */
+#define RACES_MAX 8
 
-/* Returns the last edit that can end the attempt, if it has taken a change back. */
+/* Returns the last edit that must be examined, because it ends the attempt if it has taken a change
+ * back; or 0. */
 static kv_rev last_possible_withdrawal(const struct work *work)
 {
     if (!work->are_edits_recorded || MUTANT(ROLLOUT_IGNORES_WITHDRAWAL))
@@ -25,8 +28,9 @@ static void note_withdrawn(struct work *work)
     withdrawn->cause[0] = '\0';
 }
 
-/* Plain saves leave no result, since they may only have removed a temporary file. The next attempt
- * then reports on these revisions too. */
+/* Ends the attempt as withdrawn. A withdrawal by plain saves gets no result, since the saves may
+ * only have removed a temporary file. record->first then stays set, so the result of the next
+ * attempt covers these revisions too. */
 static void withdraw(struct work *work, bool has_result)
 {
     struct rollout_record *record = &work->record;
@@ -43,7 +47,9 @@ static void withdraw(struct work *work, bool has_result)
     folder_write_record(work);
 }
 
-/* The recorded edits do not tell a publish from an undo, nor what was undone. */
+/* Reads the notes of the new revisions, to find an undo or restore of the running change.
+ * edits/FOLDER only has the revision of the last command: it does not tell a publish from an undo,
+ * nor which revision was undone. */
 static void read_commands(struct rollout_folder *folder)
 {
     kv_rev count = folder->later.to - folder->examined;
@@ -92,7 +98,9 @@ static bool examine_edits(struct work *work)
         if (folder->last_reversal > folder->examined)
             fate = EXTENT_PARTLY_WITHDRAWN;
     }
-    /* No further host could be spared, and all would lose the rest of the change. */
+    /* Once all hosts have the target, a partial withdrawal does not end the attempt. Ending it
+     * would keep the change from no further host, and would make all hosts give up the part that
+     * remains. */
     bool has_reached_all = rollout_has_reached_all(record) && record->progress.admitted &&
                            !MUTANT(ROLLOUT_WITHDRAWS_LATE);
     bool may_end_for_part =

@@ -16,7 +16,7 @@ enum guard_state {
     GUARD_WATCHING, /* it also compares the folder now and then, to notice a later change */
     GUARD_RESTORING,
     GUARD_ENDING,
-    GUARD_ENDED, /* the copy of the keys still has it */
+    GUARD_ENDED, /* the leader is done, but its copy of the keys still has the guard */
 };
 
 struct rollout_guard {
@@ -26,7 +26,7 @@ struct rollout_guard {
     struct guard_record record;
     enum guard_state state;
     int64_t begun_ms;
-    int64_t awaited_ms; /* when it last had a reason to wait */
+    int64_t awaited_ms; /* when the guard last had a host to wait for */
     int64_t due_ms;     /* of the next request */
     int conflicts;
     struct buf message; /* of the restore; not empty once a host has failed */
@@ -71,8 +71,9 @@ static void note_failure(struct rollout_guard *guard, const struct roster_host *
         guard->message.size = HISTORY_MESSAGE_SIZE_MAX;
 }
 
-/* Decides what the hosts call for. One that was revoked no longer counts. The roster may lack a new
- * host for a moment, so the guard ends only if it has awaited none for the whole grace time. */
+/* Decides from the hosts' reports whether to roll back, to end the guard, or to keep watching. A
+ * revoked host no longer counts. The roster may lack a newly enrolled host for a moment, so the
+ * guard ends only after GUARD_GRACE_MS in which it had no host to wait for. */
 static void judge(struct rollout_guard *guard, const struct roster_view *view)
 {
     const struct guard_record *record = &guard->record;
@@ -185,7 +186,9 @@ static struct rollout_guard *guard_new(const struct rollouts_options *options, s
     return guard;
 }
 
-/* The deletion of a guard may be seen before the response to the restore that has deleted it. */
+/* Frees the retired guards whose requests have ended. The copy of the keys may show the deletion of
+ * a guard before the response to the restore that deleted it arrives. So a retired guard still
+ * takes that response, and logs the rollback. */
 static void free_retired(struct rollout_guards *guards, struct folder_turn *turn)
 {
     LIST_FOR_EACH_SAFE(link, &guards->retired) {
@@ -204,7 +207,8 @@ static void free_retired(struct rollout_guards *guards, struct folder_turn *turn
     }
 }
 
-/* Removes the guards up to folder from earlier, and returns the one of this revision, or NULL. */
+/* Removes the guards up to folder from earlier, the sorted guards of the previous turn. Returns the
+ * guard of folder with this revision, or NULL, and retires the others. */
 static struct rollout_guard *take_guard(struct rollout_guards *guards, struct list *earlier,
                                         struct bytes folder, kv_rev revision)
 {

@@ -8,14 +8,15 @@
  *     all hosts have applied it, or the time is up    it deletes the guard
  *     a path that is not excluded has changed         it deletes the guard
  *
- * A guarded publish that replaces an unconfirmed one takes over its base. So overlapping jobs go
- * back to the state before both, and not to each other's.
+ * A guarded publish that replaces an unconfirmed publish takes over the base of the earlier guard.
+ * So if publish B follows publish A before the hosts have accepted A, a rollback of B restores the
+ * state before A, and not the untried files of A.
  *
  * Invariants
- *   - A rollback needs the guard and deletes it in its revision. So it happens at most once, and
- *     never after the command has reported that there is none.
+ *   - A rollback needs the guard, and deletes the guard in the same revision. So a rollback happens
+ *     at most once, and never after the command has reported that there was no rollback.
  *   - A rollback removes only guarded publishes, and no other change.
- *   - The leader stores nothing. A new one watches again, for the whole timeout.
+ *   - The leader stores no progress. A new leader watches the hosts again, for the whole timeout.
  *
  * Loop thread only.
  */

@@ -14,12 +14,15 @@
 
 /* The values are stored, so they must not change. */
 enum guard_host_flag {
-    GUARD_HOST_WAS_ABSENT = 1 << 0, /* with --ignore-absent: it counts only while it is connected */
-    /* The host has failed on the base, so its failure says nothing about the change, and a rollback
-     * would bring back what it has rejected. */
+    /* With --ignore-absent: the host was offline before the publish, and is not awaited while it is
+     * absent. */
+    GUARD_HOST_WAS_ABSENT = 1 << 0,
+    /* These two flags mean that the host has failed on the base. Its failure then says nothing
+     * about the change, and a rollback would bring back files that have failed on it. */
     GUARD_HOST_WAS_FAILING = 1 << 1,   /* --on-change or --probe */
     GUARD_HOST_WAS_REJECTING = 1 << 2, /* --check */
-    /* If any host has failed on the base, only one that has succeeded on it causes a rollback. */
+    /* The host has succeeded on the base. If any host has failed on the base, only the failure of a
+     * host with this flag causes a rollback. */
     GUARD_HOST_HAS_ACCEPTED = 1 << 3
 };
 #define GUARD_HOST_HAS_FAILED (GUARD_HOST_WAS_FAILING | GUARD_HOST_WAS_REJECTING)
@@ -34,12 +37,15 @@ struct guard_record {
     int64_t timeout_ms;    /* 0: no limit */
     struct bytes prefix;   /* of the mount that shows the folder (struct exclusions_top) */
     struct exclusions exclusions;
-    struct guard_host *hosts; /* those of the group whose files the publish changes; sorted */
+    /* The hosts whose files the publish changes, within the chosen group if there is one;
+     * sorted. */
+    struct guard_host *hosts;
     size_t host_count;
     bool is_base_rejected; /* by one of the hosts; not encoded */
 };
 
-/* Sorts the hosts, and appends history_change.guard. Returns false if that is too large. */
+/* Sorts the hosts, and appends the value for history_change.guard. Returns false if the value is
+ * too large. */
 bool guard_record_encode(struct guard_record *record, struct buf *ret) MUST_USE;
 /* Returns false if the stored guard is malformed. ret lives in arena. */
 bool guard_record_decode(const struct kv_item *item, struct arena *arena,

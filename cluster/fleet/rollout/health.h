@@ -1,15 +1,19 @@
-/* Remembers which hosts were healthy without a change, so that it cannot pass by breaking those
- * that do not have it yet, for example by taking all connections of their database.
+/* Remembers which hosts were healthy without a change. A change on one host can break hosts that do
+ * not have it yet, for example by taking all connections of their database. Failing hosts normally
+ * do not count, so without this memory such a change would pass.
  *
  *   - A host is healthy once its probe has passed a test of the confirmed files. Until the change
- *     reaches its first host, only the present result counts.
- *   - If a host has succeeded with the change, and more than a tenth of the connected hosts were
- *     healthy and now fail their probe without it, those are its suspected victims. Only their
- *     result with the change can tell: it may as well be their cure.
- *   - The memory carries over to an attempt that shares a changed file with the last one and
- *     begins within HEALTH_KEPT_MS. Otherwise the victims would count as failing before. Hosts
- *     that were healthy when they got the change are forgotten; losses.h deals with them.
- *   - Attempts without edits (extent.h) are left out, since a heartbeat may precede any repeat.
+ *     reaches its first host, only the latest result of each host counts.
+ *   - Suppose that a host has succeeded with the change, and more than a tenth of the connected
+ *     hosts were healthy and now fail their probe without the change. These hosts are the
+ *     *suspected victims* of the change. They are admitted next, because only their result with the
+ *     change can tell whether it is at fault: it may as well be their cure.
+ *   - The memory carries over to an attempt that shares a changed file with the previous attempt
+ *     and begins within HEALTH_KEPT_MS. Otherwise the victims would count as failing before the
+ *     change. Hosts that were healthy when they got the change are forgotten; losses.h deals with
+ *     them.
+ *   - Attempts without edits (extent.h) leave the memory alone. Otherwise the attempt for a
+ *     heartbeat key, between a failed change and its repeat, would erase the memory.
  *
  * Pure.
  */
@@ -18,8 +22,8 @@
 
 #include "proto/rollout.h"
 
-#define HEALTH_WAIT_MS 5000    /* of the first admission, for the tests of all hosts */
-#define HEALTH_KEPT_MS 1200000 /* longer than a repeat is delayed */
+#define HEALTH_WAIT_MS 5000    /* the first admission waits this long for the tests of all hosts */
+#define HEALTH_KEPT_MS 1200000 /* longer than the longest delay of a repeat (repeats.h) */
 
 struct census;
 
@@ -32,8 +36,8 @@ struct health {
     int64_t updated_ms;
 };
 
-/* Learns from census. Sets is_victim in its entries, and gives those ROLE_BROKEN_BY_CHANGE until
- * they are admitted. */
+/* Updates health from census. Sets is_victim in the entries of the suspected victims, and gives
+ * them ROLE_BROKEN_BY_CHANGE until they are admitted. */
 void health_update(struct health *health, struct census *census);
 /* Returns true if the first admission must still wait for tests. */
 bool health_is_awaited(const struct census *census);

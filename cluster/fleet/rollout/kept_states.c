@@ -76,7 +76,7 @@ static void follow_list(struct kept_states *kept, struct history_scope scope,
 }
 
 /* Warns once for each name if its pin has failed for a lasting reason. Other errors are harmless:
- * the pin is tried again at once, exists, or has no folder to keep. */
+ * the request is repeated, the pin exists already, or there is no folder to pin. */
 static void log_failed_pin(struct kept_states *kept, const struct rollouts_options *options,
                            struct bytes folder)
 {

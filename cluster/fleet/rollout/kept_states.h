@@ -1,6 +1,6 @@
 /* Keeps the confirmed state of a folder, and the target, as pins. So a rollout can be undone, and a
- * new host be seeded, after any compaction. Nothing depends on their existence: a folder may be too
- * large for a pin, or a compaction be quicker. Such a failure is logged.
+ * new host be seeded, after any compaction. Callers must not rely on the pins: a folder may be too
+ * large for a pin, or a compaction may come before the pin is made. Such a failure is logged.
  *
  * Loop thread only.
  */
@@ -23,7 +23,7 @@ struct kept_states {
     /* private */
     struct {
         kv_rev name;
-        kv_rev pin;    /* the revision that reads it; 0: none is known */
+        kv_rev pin;    /* the revision at which queries read the pin; 0: no pin is known */
         bool is_tried; /* its creation was requested, and is not to be repeated */
     } states[KEPT_COUNT];
     enum { KEPT_UNKNOWN, KEPT_LISTING, KEPT_CHANGING, KEPT_SETTLED } phase;
@@ -32,12 +32,14 @@ struct kept_states {
     kv_rev logged; /* the highest name whose failure was logged */
 };
 
-/* Creates the wanted pins of folder, and releases its other pins of rollouts. Returns true once
- * that is done, as far as possible. Call it until then, and from time to time afterwards. */
+/* Creates the wanted pins of folder, and releases the folder's other rollout pins. Returns true
+ * once that is done, as far as possible. Call it until it returns true, and from time to time
+ * afterwards. */
 bool kept_states_turn(struct kept_states *kept, const struct rollouts_options *options,
                       struct bytes folder, const struct kept_wish wishes[KEPT_COUNT],
                       int64_t now_ms);
-/* Returns the revision that reads the pin with this name, or 0 if none is known. */
+/* Returns the revision at which queries read the pin with this name, or 0 if no such pin is
+ * known. */
 kv_rev kept_states_find(const struct kept_states *kept, kv_rev name);
 
 #endif

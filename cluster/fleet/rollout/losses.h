@@ -1,18 +1,21 @@
 /* Remembers the hosts that failed attempts have left broken, so that a repeated change does not
  * break one more host each time.
  *
- *   - An attempt that ends unconfirmed before it has reached all hosts lists its own in a loss.
- *     The damage may show later, so that includes those that look healthy, unless their --check has
- *     rejected the target or they are unaffected. Hosts that have stopped cleanly are listed only
- *     if repeated stops have failed the rollout (steps.h). A host is in at most one loss.
- *   - A host leaves the list when it has recovered or is revoked, but not while it is admitted:
- *     its success with a target counts only after the bake, unless it is unaffected.
- *   - A listed host must succeed first if the target contains the whole change of its loss, or if
- *     there are two losses since the last confirmation. Only hosts that can be admitted to the
- *     target count for this.
- *   - A host that was failing before may only have been starting, so it is listed too. A loss of
- *     such hosts counts only towards those two. So does the loss of an attempt with only times
- *     and swap files, which every target would contain.
+ *   - If an attempt ends unconfirmed before it has reached all hosts, its admitted hosts are listed
+ *     in a *loss*. Damage may show later, so the list includes hosts that look healthy, unless
+ *     their --check has rejected the target or they are unaffected. Hosts that have stopped cleanly
+ *     are listed only if repeated stops have failed the rollout (steps.h). A host is in at most one
+ *     loss.
+ *   - A host leaves the list when it has recovered or is revoked. It does not recover while it is
+ *     admitted, because its success with a target counts only after the bake. An admitted host that
+ *     the target leaves unaffected is the exception.
+ *   - A listed host must succeed before other hosts are admitted in two cases: the target contains
+ *     the whole change of that host's loss, or there have been two losses since the last
+ *     confirmation. Only hosts that can be admitted to the target count for this.
+ *   - A host that was failing before its admission may only have been starting up, so it is listed
+ *     too. A loss with only such hosts is *unattributed*: it counts towards the two losses, but is
+ *     not compared with later targets. The same holds for the loss of an attempt that changed only
+ *     times and swap files, because every target would contain that empty change.
  *
  * Pure.
  */
@@ -25,7 +28,7 @@
 enum losses_demand { LOSSES_NO_DEMAND, LOSSES_SAME_CHANGE, LOSSES_TWO_ATTEMPTS };
 
 /* Returns whether a lost host must succeed before others are admitted, and why. Sets is_lost in the
- * entries of which one must succeed. */
+ * census entries of all hosts that can give this success. */
 enum losses_demand losses_mark(struct census *census);
 
 /* Adds the attempt of input, which ends unconfirmed, to losses. input->roster may be NULL. */

@@ -20,8 +20,8 @@ void outages_update(struct outages *outages, const struct roster_view *roster)
         struct outage outage = find_outage(outages, member->id);
         bool is_silent = report_source_is_silent(member, roster->now_ms);
         if (is_silent && outage.state != OUTAGE_ONGOING) {
-            /* If the member fails again while the hosts of its last outage are still awaited, that
-             * outage continues and keeps its beginning. */
+            /* If the member fails again while the hosts of its last outage are still awaited, both
+             * failures count as one outage, which keeps its began_ms. */
             if (outage.state == OUTAGE_NONE ||
                 member->heard_ms > outage.changed_ms + OUTAGE_PATIENCE_MS)
                 outage.began_ms = member->heard_ms;
@@ -76,5 +76,5 @@ int64_t outages_explain(const struct outages *outages, const struct roster_view 
     }
     if (presence->entry) /* its member was removed */
         return presence->seen_ms;
-    return outages_latest(outages, roster); /* it may be the host of any member */
+    return outages_latest(outages, roster); /* no report tells which member it has used */
 }

@@ -40,7 +40,8 @@ bool repeats_must_wait(const struct rollout_repeats *repeats, const struct exten
     bool was_clock_set_back = repeats->until - REPEATS_DELAY_MAX_NS > now;
     if (now >= repeats->until || was_clock_set_back || MUTANT(ROLLOUT_REPEATS_AT_ONCE))
         return false;
-    /* A correction must not wait because its file is not among the samples. */
+    /* The last change had more files than samples. A correction of an unsampled file would leave
+     * all samples as they are, so the whole change is compared instead. */
     if (last->count > last->sample_count)
         return extent_contains(change, last);
     for (size_t i = 0; i < last->sample_count; i++)

@@ -1,7 +1,9 @@
-/* Delays files that fail again and again. Otherwise each unrelated save would take them to a host.
+/* Delays files that fail again and again. A failed change may stay in the folder, and each
+ * unrelated save would then take it to a host once more.
  *
- * If hosts have shown two failed attempts in a row that share changes, an attempt with those
- * changes waits REPEATS_DELAY_NS. Each further failure doubles that, up to REPEATS_DELAY_MAX_NS.
+ * If two attempts in a row have failed, share changed files, and were not rejected before any host
+ * showed them, the next attempt with the shared changes waits REPEATS_DELAY_NS. Each further
+ * failure doubles the delay, up to REPEATS_DELAY_MAX_NS.
  *
  * Pure.
  */
@@ -14,7 +16,8 @@
 #define REPEATS_DELAY_NS (60 * (kv_time)NS_PER_S)
 #define REPEATS_DELAY_MAX_NS (15 * REPEATS_DELAY_NS)
 
-/* change is that of the attempt, from the confirmed state. now is the leader's wall clock. */
+/* change is the difference between the confirmed state and the failed target. now is the leader's
+ * wall clock. */
 void repeats_add_failure(struct rollout_repeats *repeats, const struct extent *change, kv_time now);
 /* Returns true if an attempt must wait for repeats->until. */
 bool repeats_must_wait(const struct rollout_repeats *repeats, const struct extent *change,

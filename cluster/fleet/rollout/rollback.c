@@ -1,7 +1,8 @@
-/* Compares the folder with its newest revision in up to two stages, page by page. The first begins
- * at the publish: a difference there supersedes the publish, unless its path is excluded or has a
- * lease. The second begins at the base, and only collects more such paths. The restore gets the
- * collected paths as its edits, which it leaves as they are. */
+/* Compares the folder with its newest revision in up to two stages, page by page. The first stage
+ * begins at the publish: a difference there supersedes the publish, unless its path is excluded or
+ * has a lease. Those paths are collected. The second stage begins at the base, and only collects
+ * more such paths. The restore gets the collected paths in history_change.edits, and leaves them as
+ * they are. */
 #include "cluster/fleet/rollout/rollback.h"
 
 #include <inttypes.h>
@@ -20,7 +21,8 @@ static uint32_t page_limit(const struct exclusions *exclusions)
     return limit < DIFFERENCES_MAX ? (uint32_t)limit : DIFFERENCES_MAX;
 }
 
-/* The first query needs a quorum, and fixes the newest revision for all later ones. */
+/* The first query fixes the newest revision for all later queries, so only the first asks for a
+ * quorum. The leader sends even the first as serializable (task_query). */
 bool rollback_next_query(const struct rollback *rollback, struct history_query *ret)
 {
     *ret = (struct history_query){.kind = HISTORY_DIFF,
@@ -79,7 +81,8 @@ struct history_change rollback_change(struct rollback *rollback)
     for (size_t i = 0; i < count; i++)
         if (i == 0 || history_edit_compare(&paths[i - 1], &paths[i]) != 0)
             history_edit_append(&paths[i], &rollback->edits);
-    /* Ending the guard in the same entry keeps the command and the leader from both rolling back. */
+    /* The restore ends the guard in the same log entry, so the command and the leader cannot both
+     * roll back. */
     return (struct history_change){.action = HISTORY_RESTORE,
                                    .scope = rollback->top.scope,
                                    .revision = rollback->base,

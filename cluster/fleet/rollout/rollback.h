@@ -1,5 +1,6 @@
 /* Prepares the restore that undoes a publish, for the command and for the leader. It finds the
- * excluded paths that have changed, which stay as they are, and whether any other path has.
+ * excluded paths that have changed, which the restore leaves as they are. It also finds out whether
+ * any other path has changed since the publish.
  *
  *     while (rollback_next_query(&rollback, &query))
  *         run it, and rollback_take(&rollback, &result);

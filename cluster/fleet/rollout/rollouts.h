@@ -1,5 +1,5 @@
 /* Advances the rollouts of a cluster (proto/rollout.h) while this member is its leader. Every
- * member has one. Without a policy it costs one idle watch.
+ * member has a struct rollouts. While no folder has a policy, it costs one idle watch.
  *
  * A member that wrongly believes that it leads does no harm: its writes are guarded (folder.h).
  *
@@ -15,7 +15,7 @@
 struct range_follower;
 struct rollouts;
 
-/* All is borrowed. */
+/* All pointers are borrowed. */
 struct rollouts_options {
     struct kv *kv;
     struct clock *clock;
@@ -30,11 +30,13 @@ void rollouts_announce(const struct rollouts_options *options, struct bytes fold
                        struct bytes text);
 
 struct rollouts *rollouts_new(const struct rollouts_options *options);
-/* Returns the ms until the next turn that is due without a wake; negative: none. */
+/* Runs one turn. Returns the ms after which the next turn is due even without a call of wake, or a
+ * negative number if none is due. */
 int64_t rollouts_turn(struct rollouts *rollouts);
 /* Returns this member's copy of the keys from ROLLOUT_PREFIX on, which its turns keep recent. */
 const struct range_follower *rollouts_keys(const struct rollouts *rollouts);
-/* Calls on_view once in a later turn, with the context of the options. Any member may. */
+/* Calls on_view once in a later turn, with the context of the options. This works on any member,
+ * not only on the leader. */
 void rollouts_request_view(struct rollouts *rollouts,
                            void (*on_view)(void *context, const struct roster_view *view));
 /* Cancels its requests and watches. No turn may follow. */

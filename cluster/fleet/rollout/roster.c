@@ -6,7 +6,7 @@
 #include "proto/base/mem.h"
 #include "proto/rollout.h"
 
-#define RELOAD_PAUSE_MS 500 /* while hosts enrol */
+#define RELOAD_PAUSE_MS 500 /* between two loads of the records, while hosts keep enrolling */
 /* The pause between two views grows with the number of hosts: each write to a folder and each
  * enrolment causes a turn, but must not cause a scan of all hosts. */
 #define HOSTS_PER_PAUSE_MS 100
@@ -49,7 +49,9 @@ static void load(struct roster *roster)
     qsort(roster->enrolled, roster->enrolled_count, sizeof *roster->enrolled, enrolled_compare);
 }
 
-/* The table keeps old reports while nobody polls, so a pause makes it incomplete. */
+/* The table gets the reports of other members only while this member polls them, and keeps the old
+ * reports in between. So after a pause in polling, the table is complete only when the members have
+ * responded again. */
 static bool are_reports_complete(struct roster *roster, int64_t now_ms)
 {
     if (now_ms - roster->polled_ms > STANDING_SILENT_MS / 2)
@@ -69,8 +71,9 @@ static void fill_view(struct roster *roster, const struct report_table *table, i
         if (roster_view_reported_mount(view, table, &roster->members.sources[i],
                                        &roster->hosts[view->count]))
             view->count++;
-    /* A number has the first 8 bytes of a key, so only made-up keys have the same one. The second
-     * host is then left out, and shares the admission of the first. */
+    /* A host's number is the first 8 bytes of its id, so two hosts have the same number only if
+     * their keys were made up for that. The second host is then left out, and shares the admission
+     * of the first. */
     for (size_t i = 0; i < roster->enrolled_count; i++) {
         struct roster_host host = roster_view_host(view, table, &roster->enrolled[i]);
         if (host.number != (i ? number_of(&roster->enrolled[i - 1]) : 0))

@@ -16,12 +16,13 @@ typedef const struct report_table *roster_survey(void *context, struct report_pa
 
 struct roster *roster_new(struct kv *kv, roster_survey *survey, void (*wake)(void *context),
                           void *context);
-/* Returns the view of now_ms, which is valid until the end of the turn. Returns NULL while the
- * records are being read, a member has neither responded lately nor fallen silent, or the last view
- * of many hosts is recent: call again after ROSTER_POLL_MS. */
+/* Returns the view of now_ms, which is valid until the end of the turn. Returns NULL in three
+ * cases: the hosts' records are being read; a member has neither responded lately nor fallen
+ * silent; or there are many hosts, and the last view was built only just now. Call again after
+ * ROSTER_POLL_MS then. */
 const struct roster_view *roster_view(struct roster *roster, int64_t now_ms);
 void roster_end_turn(struct roster *roster);
-/* Forgets the hosts, and ends its requests. */
+/* Forgets the hosts, and ends the roster's requests. */
 void roster_clear(struct roster *roster);
 void roster_free(struct roster *roster); /* after roster_clear, once the kv calls back no more */
 

@@ -57,7 +57,8 @@ void task_change_for(struct task *task, struct bytes requester, struct history_c
                      .kind = KV_HISTORY_CHANGE, .change = &task->change, .author = &task->author});
 }
 
-/* A result would be the same the next time, except that space can become free. */
+/* An error of the kind ERR_KIND_RESULT is the store's answer to the request, and a repeat would get
+ * the same answer. NO_SPACE is the exception, since space can become free. */
 bool task_may_retry(const struct task *task)
 {
     CHECK(task->state == TASK_ENDED);

@@ -12,13 +12,13 @@
 struct task {
     /* filled in by the caller; all else is zeroed */
     struct kv *kv;
-    void (*wake)(void *context); /* it has ended */
+    void (*wake)(void *context); /* is called when the request has ended */
     void *context;
 
     enum { TASK_IDLE, TASK_RUNNING, TASK_ENDED } state;
     enum err_code code;        /* ENDED */
     struct kv_request request; /* ENDED: has the result */
-    struct fleet_txn txn;      /* IDLE: for task_write */
+    struct fleet_txn txn;      /* the caller fills it in while IDLE, and task_write submits it */
 
     /* private */
     struct history_query query;

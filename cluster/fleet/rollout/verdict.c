@@ -29,7 +29,9 @@ static bool is_confirmed(const struct verdict *verdict, size_t size, const struc
                            compare_numbers);
 }
 
-/* A credential writes its own guard, and must not learn of hosts outside the folder by it. */
+/* Returns the guard's entry for host, or NULL. A publishing credential writes its own guard, and
+ * could list any host in it. The leader ignores listed hosts outside the folder, so that the
+ * credential learns nothing about them from a rollback. */
 static struct guard_host *find_guarded(const struct round *round, const struct roster_host *host)
 {
     bool is_outside = round->rules == VERDICT_RULES_STORED_GUARD &&
@@ -64,7 +66,8 @@ static const struct rollout_view *find_holder(const struct round *round,
                                    wanted->revision);
 }
 
-/* A host that went offline after the change may be its victim, and is not ignored. */
+/* Only a host that was offline before the change is ignored. If it went offline afterwards, the
+ * change may be the cause. */
 static bool is_ignored(const struct round *round, const struct roster_host *host,
                        const struct judged_prefix *prefix)
 {
@@ -238,7 +241,8 @@ kv_rev verdict_last_unconfirmed(const struct rollout_view *view)
 void verdict_judge_staged(struct staged_change *change)
 {
     const struct rollout_record *record = &change->view.record;
-    /* After "rollout retry", it still has the result of its last attempt. */
+    /* After "rollout retry", the change runs again while the record still has the result of its
+     * last attempt. That old result must not count. */
     bool is_running = rollout_has_target(record) && record->first <= change->revision &&
                       change->revision <= record->target;
     const struct rollout_result *result =

@@ -1,11 +1,15 @@
 /* Decides whether a change has succeeded on the hosts: for "wait", "publish" and the leader's
- * guards. Under a policy the leader has decided (steps.h), and its record is read instead of the
- * reports. Those would mislead: a host that never got an undone change has a later revision.
+ * guards. Without a policy, the verdict comes from the reports of the hosts. Under a policy the
+ * leader has decided (steps.h), and the verdict comes from the rollout's record. Reports would
+ * mislead there: a host that skips a failed change and gets only its undo reports a later revision,
+ * and so seems to have applied the change.
  *
  * Invariants
  *   - Each host of the view is unconcerned, ignored, or counted under exactly one standing.
- *   - A host whose files have changed again is applied only if its success was seen before that.
- *   - For the hosts of a guard, the command and the leader find the same failures in one view.
+ *   - If a later change has replaced a host's files, the host counts as applied only if its success
+ *     was seen before that later change.
+ *   - Given the same view, the command and the leader find the same failures among the hosts of a
+ *     guard.
  *
  * Pure.
  */
@@ -20,33 +24,38 @@ enum verdict_outcome {
     VERDICT_LATE, /* none of the following: hosts are late or absent */
     VERDICT_APPLIED,
     VERDICT_FAILED,
-    VERDICT_EXCUSED,    /* hosts have failed, but the guard's base is no better */
-    VERDICT_SUPERSEDED, /* none has failed, but the files of some have changed again */
-    VERDICT_NO_HOSTS,   /* none is concerned, or all of them are ignored */
+    VERDICT_EXCUSED,    /* hosts have failed, but the state before the publish is no better */
+    VERDICT_SUPERSEDED, /* no host has failed, but the files of some have changed again */
+    VERDICT_NO_HOSTS,   /* no host is concerned, or all hosts are ignored */
 };
 
 /* ---- by the reports of hosts ---- */
 
 enum verdict_rules {
-    VERDICT_RULES_WAIT,  /* it is decided when every host has a result */
+    VERDICT_RULES_WAIT,  /* the verdict is decided when every host has a result */
     VERDICT_RULES_GUARD, /* or at the first failure that the guard does not excuse */
-    /* The same, but only the guard tells which hosts are concerned, and which were absent. */
+    /* As VERDICT_RULES_GUARD, for the leader: only the stored guard tells which hosts are
+     * concerned, and which were absent. */
     VERDICT_RULES_STORED_GUARD,
 };
 
 /* What the hosts of one prefix must have. */
 struct judged_prefix {
     struct wanted_change wanted;
-    kv_time time; /* of that change; 0: absence is measured from judged_change.begun_ms */
-    /* A later change that supersedes it, or 0. Look for one after reading the reports. */
+    /* When the wanted change was made; 0: absence is measured from judged_change.begun_ms. */
+    kv_time time;
+    /* A later change that supersedes the wanted one, or 0. The caller must look for it after
+     * reading the reports, so that it finds any later change that a report reflects. */
     kv_rev successor;
 };
 
 struct judged_change {
-    struct bytes folder; /* STORED_GUARD needs only this, and the other rules only the rest */
+    struct bytes folder; /* STORED_GUARD uses only this field, the other rules only the rest */
     const struct judged_prefix *const *prefixes; /* for each host of the view */
     const struct rollout_overview *rollouts;
-    bool ignores_absent; /* hosts under a policy are ignored like this in any case */
+    /* Ignores hosts that were offline before the change. Under a policy, such hosts are ignored in
+     * any case. */
+    bool ignores_absent;
     int64_t begun_ms;
     kv_time now; /* the time of the view by the wall clock */
 };
@@ -68,7 +77,8 @@ struct verdict_counts {
     size_t ignored;
 };
 
-/* One for all rounds of a change. Zeroed memory is a verdict before the first round. */
+/* A round is one call of verdict_judge. Use the same verdict for all rounds of a change. Zeroed
+ * memory is a verdict before the first round. */
 struct verdict {
     enum verdict_outcome outcome;
     bool is_decided;
@@ -101,7 +111,9 @@ struct staged_change {
         STAGED_PENDING,
         STAGED_UNTESTED, /* unconfirmed, but all connected hosts have the right output */
         STAGED_DECIDED,
-        STAGED_FORGOTTEN, /* the record has dropped its result, and failures */
+        /* The record no longer has the result of the change, and a failure is among the dropped
+         * results. */
+        STAGED_FORGOTTEN,
     } state;
     struct rollout_result result; /* DECIDED; UNTESTED: without an outcome */
 };

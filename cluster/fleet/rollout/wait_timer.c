@@ -27,7 +27,7 @@ static bool is_beyond(struct wait_position position, struct wait_position other)
     return position.hosts > other.hosts;
 }
 
-/* Forgets how far an attempt with waves has come, once the next one has begun. */
+/* Under a limit: when a new attempt has begun, forgets how far the previous attempt has come. */
 static void note_restart(struct wait_timer *timer, const struct rollout_record *record)
 {
     if (position_of(record).results > timer->furthest.results)

@@ -1,15 +1,18 @@
-/* The default timeout of a wait for a staged change: WAIT_TIMER_MS without progress.
+/* The default timeout of a command that waits for a change under a policy: WAIT_TIMER_MS without
+ * progress.
  *
- *   - Progress is a point that the wait has not seen before: a later step, more hosts or results
- *     within a step, the undo, or the result of an earlier rollout. So an attempt that restarts
- *     makes no progress until it passes the ones before it.
- *   - A bake postpones the timeout, also after a restart. But after the last progress, it does so
- *     only for the time that WAIT_TIMER_ATTEMPTS whole attempts can bake. So the wait also ends
- *     if restarts never stop, or if no leader updates the record.
- *   - The wait for a new file postpones it likewise, by at most its own length.
- *   - Under a limit, a wave postpones it likewise, until its hosts can have lost their places. Each
- *     host that has gone back is progress too. And since the next attempt needs as many waves again,
- *     it is judged afresh, up to WAIT_TIMER_ATTEMPTS times for each result.
+ *   - Progress means that the rollout gets further than the wait has seen before: a later step,
+ *     more hosts or results within a step, the undo, or the result of an earlier rollout. So an
+ *     attempt that restarts makes no progress until it gets further than the earlier attempts.
+ *   - A bake postpones the timeout, also in an attempt that has restarted. But bakes do so only for
+ *     the bake time of WAIT_TIMER_ATTEMPTS whole attempts, counted from the last progress. So the
+ *     wait also ends if restarts never stop, or if no leader updates the record.
+ *   - While the attempt waits for an unfinished new file, the timeout is postponed likewise, by at
+ *     most the minute for which the leader waits.
+ *   - Under a limit, a wave postpones the timeout likewise, by at most WAVES_START_MS, after which
+ *     the leader gives up on hosts that have not begun (waves.h). Each host that has gone back is
+ *     progress too. A restarted attempt needs all its waves again, so its progress is measured from
+ *     the beginning, up to WAIT_TIMER_ATTEMPTS times between two results.
  *
  * Pure.
  */
@@ -24,7 +27,7 @@
 /* Compared in the order of its fields. */
 struct wait_position {
     uint64_t results;
-    uint64_t stage; /* 0: no attempt; then its steps, and last its undo */
+    uint64_t stage; /* 0: no attempt; 1 + the step while it runs; UINT64_MAX during its undo */
     uint64_t hosts;
 };
 
@@ -37,8 +40,8 @@ struct wait_timer {
     struct wait_position furthest;
     kv_rev target;                /* of the last attempt */
     unsigned restarts, ways_back; /* under a limit, since the last result */
-    kv_rev way_back;              /* rollout_way_back.listed of the last one */
-    uint32_t way_back_left;       /* the fewest hosts that it has had left */
+    kv_rev way_back;              /* rollout_way_back.listed of the last way back */
+    uint32_t way_back_left;       /* the lowest rollout_way_back.left seen in that way back */
 };
 
 void wait_timer_start(struct wait_timer *timer, int64_t now_ms);

@@ -55,8 +55,8 @@ static bool is_unreached(const struct steps_input *input, const struct roster_ho
            (report->returned_to || report->revision <= input->record->base);
 }
 
-/* Returns true if the host has finished its change: to the target while it is listed, and otherwise
- * back from it. */
+/* Returns true if the host has finished its change. While the host is in the list of admitted
+ * hosts, that is the change to the target. After its release, it is the change back. */
 static bool has_result(const struct steps_input *input, const struct roster_host *host)
 {
     const struct host_report *report = report_of(input, host);
@@ -99,9 +99,10 @@ static bool is_silent(const struct steps_input *input, struct wave_times times,
     return !presence->is_connected && !is_within_patience(input, times, presence->seen_ms);
 }
 
-/* Returns true if the host may yet begin its change. A new problem may only be the one that ended
- * its last connection. With a lasting one, such as a full disk, it keeps reconnecting, and so never
- * falls silent. */
+/* Returns true if the host may yet begin its change. A problem that a host has just reported may
+ * only be the error that ended its last connection, so the host is still awaited. A lasting
+ * problem, such as a full disk, ends the wait. It needs this separate check, because such a host
+ * keeps reconnecting, and so never falls silent. */
 static bool is_awaited(const struct steps_input *input, struct wave_times times,
                        const struct roster_host *host)
 {
@@ -142,7 +143,9 @@ static bool has_nothing_to_lose(const struct steps_input *input, const struct ro
     return is_unaffected || has_returned(input, report);
 }
 
-/* A host that the last wave was about to change keeps its place in it (W6). */
+/* Returns true if the host leaves the list without waiting for a new wave. Besides the hosts of W3,
+ * that applies to a host of the last wave that does not show the target yet. This host stays in the
+ * stored wave, so the next wave still waits for its result (W6). */
 static bool is_released_at_once(const struct steps_input *input, struct wave_times times,
                                 const struct roster_host *host)
 {
@@ -177,7 +180,7 @@ static void begin_wave(const struct steps_input *input, struct wave_times times,
     ret->left = (uint32_t)count_of(listed);
 }
 
-/* Keeps the listed hosts, and the wave. */
+/* While the current wave is still changing: keeps the list of hosts and the wave as they are. */
 static void await_wave(const struct steps_input *input, struct wave_times times,
                        struct way_back_decision *ret)
 {

@@ -2,28 +2,32 @@
  * that are admitted, or released from an ended attempt, in one write. It is stored with the
  * admitted hosts, so a new leader only restarts the timers.
  *
- *   W1  A wave has at most waves_size hosts, and begins when no host of the last one is changing.
- *       That also holds where the direction turns.
- *   W2  A host is changing until its commands have a result, good or bad. It loses its place after
- *       STEPS_PATIENCE_MS of silence. Unless a command runs, it also does after so long with a
- *       problem, and WAVES_START_MS after its wave began.
+ *   W1  A wave has at most waves_size hosts, and begins when no host of the previous wave is
+ *       changing. That also holds between the last wave of admissions and the first wave of the way
+ *       back.
+ *   W2  A host is changing until its commands have a result, good or bad. The next wave stops
+ *       waiting for a host that has been disconnected for STEPS_PATIENCE_MS. Unless one of the
+ *       host's commands is running, the wait also ends when the host has reported a problem for
+ *       STEPS_PATIENCE_MS, and WAVES_START_MS after its wave began.
  *
  * On a way back (rollout_way_back):
  *
  *   W3  Hosts that have nothing to lose are released at once: they have failed on the target, have
  *       stopped, are revoked, have returned by themselves, or are unaffected.
  *   W4  Hosts that are absent or have a problem are released last, together, and only after
- *       STEPS_PATIENCE_MS. Otherwise the failure of a member would release all its hosts.
+ *       STEPS_PATIENCE_MS. Without that wait, all hosts of a failed member would be released
+ *       together while they are only switching to another member.
  *   W5  The way back ends after its last wave, or as soon as the policy has no limit.
- *   W6  A released host that has not shown the target may never get it, and then reports no return.
- *       So its release requests a test, whose answer is its result. An earlier answer would not do:
- *       an admitted host gives it while it checks the target.
+ *   W6  A released host that has not shown the target may never get it, and then has no return to
+ *       report. So the write that releases such a host also requests a new test, and the host's
+ *       answer counts as its result. The answer to an earlier test would prove nothing, because an
+ *       admitted host can give that answer while it is still checking the target.
  *
  * In both directions:
  *
  *   W7  After an election or the start of a member, the report of an absent host may be missing, or
- *       be an older one from another member. For STEPS_PATIENCE_MS, such a host counts neither as
- *       silent nor for W3.
+ *       be an older report from another member. So for STEPS_PATIENCE_MS, an absent host neither
+ *       counts as silent (W2) nor is released at once (W3).
  *
  * steps.h applies W1 to admissions.
  *
@@ -39,7 +43,7 @@
 /* Monotonic ms. */
 struct wave_times {
     int64_t watched_ms;  /* since when this leader has watched the hosts */
-    int64_t wave_ms;     /* since when it has known the stored wave */
+    int64_t wave_ms;     /* since when this leader has known the stored wave */
     int64_t troubled_ms; /* since when census_sum_troubled has been the same */
 };
 
@@ -52,9 +56,9 @@ size_t waves_count_changing(const struct steps_input *input, struct wave_times t
 
 struct way_back_decision {
     bool is_over;
-    struct buf hosts, wave; /* otherwise: for rollout_admitted */
+    struct buf hosts, wave; /* unless is_over: the new fields of rollout_admitted, as is test */
     uint64_t test;
-    uint32_t left; /* and for rollout_way_back */
+    uint32_t left; /* unless is_over: the new rollout_way_back.left */
 };
 
 /* Release ret->hosts and ret->wave afterwards. */
