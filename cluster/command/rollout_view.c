@@ -82,8 +82,9 @@ bool pause_list_find(const struct pause_list *list, struct bytes folder, struct 
            rollout_pauses_find_overlap(buf_bytes(&list->stored), folder, ret);
 }
 
-/* Reads the folder's mark of a change, and then its rollout record. The leader may move a change
- * from the mark into the record between the two reads; in this order, it is never missed. */
+/* Reads the folder's mark (changed/FOLDER), and then its rollout record. The leader may move a
+ * change from the mark into the record between the two reads. In this order, at least one of the
+ * reads sees the change. */
 static enum err_code read_view(struct client *client, struct bytes folder, bool serializable,
                                struct rollout_view *ret, struct err *err)
 {

@@ -19,7 +19,7 @@ struct rollout_list {
 enum err_code rollout_list_read(struct client *client, struct rollout_list *list,
                                 struct err *err) MUST_USE;
 void rollout_list_release(struct rollout_list *list);
-/* Returns the first of the list that contains folder or lies in it, or NULL. */
+/* Returns the first folder of the list that contains folder or lies in it, or NULL. */
 const struct bytes *rollout_list_find(const struct rollout_list *list, struct bytes folder);
 
 /* The paused folders (proto/rollout_pause.h). Zeroed memory is an empty list. */

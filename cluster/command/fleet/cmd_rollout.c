@@ -143,7 +143,7 @@ static kv_rev last_promoted(const struct rollout_record *after)
     return after->is_promoted ? after->target : after->confirmed;
 }
 
-/* order has led to view, or is NULL. */
+/* order is the request whose outcome view shows, or NULL. */
 static void print_json(struct rollout_command *command, const struct rollout_view *view,
                        const struct rollout_order *order, enum pack_part part)
 {
@@ -528,8 +528,9 @@ static const struct action {
     {"unset", .request = ROLLOUT_REQUEST_UNSET},
 };
 
-/* Outside a mount, "status" prints the keys of folders. Opens name as such a key, if it is no path
- * in a mount, and the member has a record, pause or action of exactly that folder. */
+/* Outside a mount, "status" prints folders as keys, so the other actions accept these keys too.
+ * Opens name as a key if it is no path in a mount, and the member has a record, pause or action of
+ * exactly that folder. */
 static bool open_listed_key(struct invocation *invocation, const char *name)
 {
     struct rollout_overview overview = {0};

@@ -13,7 +13,7 @@
 struct publish_rollback {
     struct buf guard; /* for the publish; empty: none */
     bool continues_guard;
-    struct guard_record record; /* revision and base also without a guard */
+    struct guard_record record; /* its revision and base are set even without a guard */
 
     /* private */
     struct arena arena;
@@ -37,8 +37,8 @@ void publish_rollback_begin(struct publish_rollback *self, const struct publish_
 enum err_code publish_rollback_run(const struct publish_rollback *self,
                                    struct invocation *invocation, const struct publish_plan *plan,
                                    kv_rev *ret_revision, struct err *err) MUST_USE;
-/* Ends the guard, so that no rollback follows. *ret_revision is the one that the leader has made
- * before, or 0. Errors: those of invocation_change. */
+/* Ends the guard, so that no rollback follows. *ret_revision is the revision of a rollback that the
+ * leader has already made, or 0. Errors: those of invocation_change. */
 enum err_code publish_rollback_end(const struct publish_rollback *self,
                                    struct invocation *invocation, kv_rev *ret_revision,
                                    struct err *err) MUST_USE;

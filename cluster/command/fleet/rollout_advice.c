@@ -1,8 +1,8 @@
 /* The advice is a list of notes, each with a reason and its remedies. The state of the rollout
  * gives at most one note. A pause, a way back, an overwritten change, lost hosts and a withdrawal
- * can each add another, which makes ADVICE_NOTES_MAX. A text is built in the buffers of struct adviser, and add_note or
- * add_remedy completes it and empties them. The terms are those of
- * cluster/fleet/rollout/README.md. */
+ * can each add another, which makes ADVICE_NOTES_MAX. A text is built in the buffers of struct
+ * adviser; add_note or add_remedy then completes the text and empties the buffers. The terms are
+ * those of cluster/fleet/rollout/README.md. */
 #include "cluster/command/fleet/rollout_advice.h"
 
 #include <inttypes.h>
@@ -20,7 +20,7 @@ struct adviser {
 
 /* ---- notes and commands ---- */
 
-/* Returns an escaped copy of text, and clears that. */
+/* Returns an escaped copy of text, and clears text. */
 static const char *take_text(struct adviser *self, struct buf *text)
 {
     struct buf escaped = {0};
@@ -60,8 +60,8 @@ static void append_data(struct adviser *self)
     terminal_shell_word(self->facts->data ? self->facts->data : "MOUNT", &self->command);
 }
 
-/* Suggests "concordfs rollout ACTION FOLDER". A path leads to its member. Without one, it names the
- * key, which needs --data. */
+/* Suggests "concordfs rollout ACTION FOLDER". A path in a mount also selects the member. If path is
+ * NULL, the command names the folder's key instead, and needs --data to select the member. */
 static void suggest_for_folder(struct adviser *self, const char *action, struct bytes folder,
                                const char *path, const char *purpose)
 {
@@ -162,7 +162,7 @@ static void explain_losses(struct adviser *self)
                       losses->lost == 1 ? "" : "s");
     add_note(self, "lost", ADVICE_URGENT, losses->lost_hosts);
     suggest_for_hosts(self, is_lost);
-    if (self->record->progress.wait != ROLLOUT_WAIT_LOST) /* else that note has this command */
+    if (self->record->progress.wait != ROLLOUT_WAIT_LOST) /* else the note "lost_first" has it */
         suggest_action(self, "retry", "to let the same files reach other hosts, at their risk");
 }
 
@@ -179,7 +179,9 @@ static void explain_no_hosts(struct adviser *self)
         buf_append_format(&self->text, " of the group \"%s\"", policy->steps[record->step].group);
     add_note(self, "no_hosts", ADVICE_BLOCKING,
              " can try the change; the rollout continues when one connects");
-    /* The step needs hosts that show the change. That of a group would also wait without them. */
+    /* If hosts have succeeded and the step still waits, it needs a host that shows the change
+     * (steps.h, S17), and forgetting the vanished hosts ends the wait. That would not help the step
+     * of a group, which also waits if the group has no hosts. */
     if (record->progress.applied && !is_group)
         suggest_for_hosts(self, has_vanished);
     if (!may_be_harmful(record))
@@ -313,7 +315,8 @@ static void explain_failure(struct adviser *self)
     suggest_abort(self);
 }
 
-/* It is no problem for the summary or the web page, because the member's status has it. */
+/* The note is only ADVICE_NOTABLE, so the summary and the web page do not list it as a problem.
+ * They already show the pause as a part of the member's status. */
 static void explain_pause(struct adviser *self)
 {
     const struct rollout_pause *pause = self->facts->pause;
@@ -329,7 +332,8 @@ static void explain_pause(struct adviser *self)
     if (self->record->state == ROLLOUT_RUNNING ||
         (self->record->state == ROLLOUT_IDLE && self->facts->view->waiting_last))
         suggest_abort(self);
-    /* A change that waits may be the repair. One that runs may be the reason for the pause. */
+    /* A waiting change may be the repair, so its promotion is suggested. A running change may be
+     * the reason for the pause, so its promotion is not. */
     if (self->record->state == ROLLOUT_IDLE && self->facts->view->waiting_last &&
         !rollout_is_going_back(self->record) && !may_be_harmful(self->record))
         suggest_promotion(self);
@@ -355,9 +359,9 @@ static void explain_overwriting(struct adviser *self)
     suggest_action(self, "restart", "to stop it, and send the new one instead");
 }
 
-/* Returns the last withdrawal, or NULL. One by a command is among the results, and is no longer
- * returned once a change after it has reached hosts and has its result. One by plain saves is in
- * record->withdrawn. */
+/* Returns the last withdrawal, or NULL. A withdrawal by a command is among the results. It is no
+ * longer returned once a later change has reached hosts and has a result. A withdrawal by plain
+ * saves is in record->withdrawn. */
 static const struct rollout_result *find_withdrawal(const struct rollout_record *record)
 {
     kv_rev reached = 0; /* the target of the newest result that has reached hosts */

@@ -16,12 +16,12 @@
 #include "cluster/fleet/roster_view.h"
 
 #define ADVICE_NOTES_MAX 6
-#define ADVICE_HOSTS_MAX 5 /* that get a command of their own */
+#define ADVICE_HOSTS_MAX 5 /* at most this many hosts get a command of their own in a note */
 #define ADVICE_REMEDIES_MAX (ADVICE_HOSTS_MAX + 2)
 
 enum advice_level {
-    ADVICE_ROUTINE,  /* any rollout may pass through it */
-    ADVICE_NOTABLE,  /* it ends by itself, but the user may not expect it */
+    ADVICE_ROUTINE,  /* any rollout may pass through this situation */
+    ADVICE_NOTABLE,  /* the situation ends by itself, but the user may not expect it */
     ADVICE_BLOCKING, /* changes wait for an operator */
     ADVICE_URGENT,   /* hosts are broken */
 };
@@ -48,13 +48,14 @@ struct rollout_advice {
 
 struct advice_facts {
     const struct rollout_view *view;
-    const struct roster_view *hosts;   /* NULL: unknown, so no command names a host */
-    bool is_overwritten;               /* a change that waits replaces files of the running one */
-    bool is_undo_impossible;           /* of failed changes: the confirmed files are compacted */
+    const struct roster_view *hosts; /* NULL: unknown, so no command names a host */
+    bool is_overwritten;             /* a change that waits replaces files of the running one */
+    /* Failed changes cannot be undone, because the confirmed files are compacted. */
+    bool is_undo_impossible;
     const char *path;                  /* of the folder in a mount; NULL: commands name its key */
     const char *data;                  /* for --data; NULL: the user is not on a member */
     const struct rollout_pause *pause; /* one that overlaps the folder, or NULL */
-    const char *pause_path;            /* as path, for its folder */
+    const char *pause_path;            /* like path, for the paused folder */
 };
 
 /* Returns true if the advice for view depends on advice_facts.hosts. */

@@ -10,7 +10,8 @@
 #include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
 
-/* Pipelines of older releases print the reason without escaping it. */
+/* A reason must need no escaping, because a "publish" of an older release prints the reason of a
+ * pause as it is. */
 static bool is_printable(struct bytes text)
 {
     struct buf escaped = {0};

@@ -14,8 +14,8 @@ int signature_take_reason(const struct option_use *use);
 enum err_code signature_make(struct client *client, enum rollout_action_kind kind,
                              const char *reason, struct rollout_action *ret,
                              struct err *err) MUST_USE;
-/* Lets txn also add action to the stored list, unless its kind is NONE. Errors, which release txn:
- * those of client_call. */
+/* Extends txn so that it adds action to the stored list, unless the kind of action is NONE. Errors:
+ * those of client_call. After an error, txn is released. */
 enum err_code signature_add(struct client *client, struct bytes folder,
                             const struct rollout_action *action, struct fleet_txn *txn,
                             struct err *err) MUST_USE;
