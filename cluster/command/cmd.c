@@ -9,7 +9,7 @@
 
 #include "cluster/command/audit_command.h"
 #include "cluster/command/options.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "proto/base/proc_self.h"

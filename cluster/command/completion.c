@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "cluster/command/options.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "mvcc/index/setting_info.h"
 
 struct completion {

@@ -1,6 +1,6 @@
 /* The list of hosts that a change is judged by: their records, joined with the reports of all
  * members. The leader has these inputs in memory (rollout/roster.h), and a command fetches them
- * (cluster/command/survey.h). All results borrow from the inputs.
+ * (cluster/command/hosts/survey.h). All results borrow from the inputs.
  *
  * Pure.
  */

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "cluster/client/bounded.h"
-#include "cluster/command/init_process.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/daemon/init_process.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/member/backup/archive_kv.h"
 #include "cluster/member/backup/salvage.h"
 #include "cluster/platform/path.h"

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cluster/command/supervisor.h"
+#include "cluster/command/process/supervisor.h"
 #include "cluster/platform/client_folder.h"
 #include "cluster/platform/founding.h"
 #include "cluster/mirror/etcd_feeder.h"

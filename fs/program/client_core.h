@@ -15,7 +15,7 @@
 #ifndef FS_PROGRAM_CLIENT_CORE_H
 #define FS_PROGRAM_CLIENT_CORE_H
 
-#include "cluster/command/daemon.h"
+#include "cluster/command/daemon/daemon.h"
 #include "cluster/serve/event_loop.h"
 #include "cluster/serve/socket.h"
 #include "fs/host/host.h"

@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-#include "cluster/command/supervisor.h"
+#include "cluster/command/process/supervisor.h"
 #include "cluster/platform/client_folder.h"
 #include "fs/program/checker.h"
 #include "fs/program/client_core.h"

@@ -3,10 +3,10 @@
 #include <inttypes.h>
 #include <limits.h>
 
-#include "cluster/command/backup_save.h"
-#include "cluster/command/pack.h"
-#include "cluster/command/progress.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/backup/backup_save.h"
+#include "cluster/command/output/pack.h"
+#include "cluster/command/output/progress.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/membership/member_key.h"
 #include "cluster/serve/restoring.h"
 #include "fs/program/backup_mount.h"

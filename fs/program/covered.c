@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "fs/sync/folder_visit.h"
 #include "proto/base/mem.h"
 #include "proto/layout.h"

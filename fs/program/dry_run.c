@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "cluster/command/history/patch.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/mirror/member_feeder.h"
 #include "cluster/platform/client_folder.h"
 #include "cluster/platform/founding.h"

@@ -2,7 +2,7 @@
 
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/hunks.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 
 static bool has_same_attributes(const struct forecast_change *change)
 {

@@ -12,7 +12,7 @@
 #ifndef FS_PROGRAM_KEEPER_H
 #define FS_PROGRAM_KEEPER_H
 
-#include "cluster/command/daemon.h"
+#include "cluster/command/daemon/daemon.h"
 #include "fs/program/handover.h"
 
 /* Forks a daemon that has no keeper, and no thread yet. Returns true in the keeper, when it has

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cluster/command/cmd.h"
-#include "cluster/command/cmd_config.h"
+#include "cluster/command/admin/cmd_config.h"
 #include "cluster/command/completion.h"
 #include "cluster/command/history/commands.h"
 #include "fs/hook/overlay.h"

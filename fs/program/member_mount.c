@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/command/supervisor.h"
+#include "cluster/command/process/supervisor.h"
 #include "cluster/fleet/reports.h"
 #include "cluster/platform/founding.h"
 #include "cluster/serve/loop_uv.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/command/supervisor.h"
+#include "cluster/command/process/supervisor.h"
 #include "cluster/platform/textfile.h"
 #include "config.h"
 #include "fs/kernel/invisible.h"

@@ -14,7 +14,7 @@
 
 #include <stdio.h>
 
-#include "cluster/command/daemon.h"
+#include "cluster/command/daemon/daemon.h"
 #include "cluster/serve/event_loop.h"
 #include "fs/hook/hook.h"
 #include "fs/program/handover.h"

@@ -15,7 +15,7 @@
 #ifndef FS_PROGRAM_REMEMBERED_H
 #define FS_PROGRAM_REMEMBERED_H
 
-#include "cluster/command/daemon.h"
+#include "cluster/command/daemon/daemon.h"
 #include "cluster/platform/datadir.h"
 #include "fs/program/mount_options.h"
 

@@ -7,7 +7,7 @@
 #ifndef FS_PROGRAM_REQUEST_TIMEOUT_H
 #define FS_PROGRAM_REQUEST_TIMEOUT_H
 
-#include "cluster/command/daemon.h"
+#include "cluster/command/daemon/daemon.h"
 
 /* In seconds; 0: not set. */
 struct request_timeout {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/command/supervisor.h"
+#include "cluster/command/process/supervisor.h"
 #include "cluster/platform/client_folder.h"
 #include "cluster/platform/running_syncs.h"
 #include "fs/host/sync_output.h"

@@ -2,7 +2,7 @@
 #ifndef FS_PROGRAM_SYNC_TARGET_H
 #define FS_PROGRAM_SYNC_TARGET_H
 
-#include "cluster/command/daemon.h"
+#include "cluster/command/daemon/daemon.h"
 #include "fs/sync/scope.h"
 
 /* Zeroed memory may be released. */

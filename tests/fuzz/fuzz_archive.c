@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include "cluster/command/backup_series.h"
+#include "cluster/command/backup/backup_series.h"
 #include "cluster/member/backup/archive_backend.h"
 #include "proto/base/check.h"
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "cluster/command/fleet/staged_files.h"
-#include "cluster/command/rollout_view.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/hosts/rollout_view.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/fleet/rollout/extent.h"
 #include "cluster/platform/path.h"
 

@@ -3,8 +3,8 @@
 #define CLUSTER_COMMAND_FLEET_ADVICE_READER_H
 
 #include "cluster/command/fleet/rollout_advice.h"
-#include "cluster/command/location.h"
-#include "cluster/command/survey.h"
+#include "cluster/command/arguments/location.h"
+#include "cluster/command/hosts/survey.h"
 
 /* Returns a complete survey of all hosts, which the caller frees; NULL after an error. */
 struct survey *advice_survey(struct client *client);

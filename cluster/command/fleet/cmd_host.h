@@ -2,7 +2,7 @@
 #ifndef CLUSTER_COMMAND_FLEET_CMD_HOST_H
 #define CLUSTER_COMMAND_FLEET_CMD_HOST_H
 
-#include "cluster/command/host_admin.h"
+#include "cluster/command/hosts/host_admin.h"
 
 int cmd_host_invite(struct host_admin *admin);
 int cmd_host_invitations(struct host_admin *admin);

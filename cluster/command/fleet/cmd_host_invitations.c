@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "cluster/command/fleet/cmd_host.h"
-#include "cluster/command/pack.h"
-#include "cluster/command/table.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/pack.h"
+#include "cluster/command/output/table.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/limits.h"
 #include "proto/base/readable.h"
 #include "proto/publisher.h"

@@ -3,8 +3,8 @@
 
 #include "cluster/command/fleet/cmd_host.h"
 #include "cluster/command/fleet/host_local.h"
-#include "cluster/command/survey_format.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/hosts/survey_format.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/net/algorithm.h"
 
 /* Stores and releases value, if the record is still as it was read. */

@@ -6,14 +6,14 @@
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/history/path_slips.h"
-#include "cluster/command/publisher_join.h"
+#include "cluster/command/arguments/publisher_join.h"
 #include "cluster/command/fleet/pause_admin.h"
 #include "cluster/command/fleet/rollout_admin.h"
 #include "cluster/command/fleet/rollout_format.h"
 #include "cluster/command/fleet/rollout_signature.h"
 #include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/fleet/staged_files.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/platform/clock.h"
 
 #define RESULTS_SHOWN 3

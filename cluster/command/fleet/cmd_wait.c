@@ -1,7 +1,7 @@
 /* concordfs wait: waits until hosts have applied a change. */
-#include "cluster/command/flags.h"
-#include "cluster/command/publisher_join.h"
-#include "cluster/command/revision_argument.h"
+#include "cluster/command/arguments/flags.h"
+#include "cluster/command/arguments/publisher_join.h"
+#include "cluster/command/arguments/revision_argument.h"
 #include "cluster/command/fleet/wait_output.h"
 
 static const char help[] =

@@ -3,7 +3,7 @@
 #define CLUSTER_COMMAND_FLEET_FLEET_JSON_H
 
 #include "cluster/command/fleet/host_wait.h"
-#include "cluster/command/pack.h"
+#include "cluster/command/output/pack.h"
 
 struct json_t *fleet_json_hosts(const struct survey *survey);
 /* path is the folder as the user knows it. */

@@ -7,7 +7,7 @@
 
 #include "cluster/command/fleet/policy_text.h"
 #include "cluster/command/fleet/rollout_format.h"
-#include "cluster/command/survey_format.h"
+#include "cluster/command/hosts/survey_format.h"
 #include "cluster/fleet/lockout.h"
 #include "proto/base/limits.h"
 

@@ -5,10 +5,10 @@
 
 #include "cluster/command/cmd.h"
 #include "cluster/command/fleet/fleet_json.h"
-#include "cluster/command/revision_argument.h"
-#include "cluster/command/survey_format.h"
-#include "cluster/command/table.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/arguments/revision_argument.h"
+#include "cluster/command/hosts/survey_format.h"
+#include "cluster/command/output/table.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/readable.h"
 
 #define ID_DIGITS 12

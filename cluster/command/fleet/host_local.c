@@ -5,7 +5,7 @@
 
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
-#include "cluster/command/cmd_print.h"
+#include "cluster/command/keys/cmd_print.h"
 #include "cluster/platform/client_folder.h"
 
 static int ask_mount(const char *dir, struct socket_mount mount)

@@ -2,7 +2,7 @@
 #ifndef CLUSTER_COMMAND_FLEET_HOST_PUBLISHERS_H
 #define CLUSTER_COMMAND_FLEET_HOST_PUBLISHERS_H
 
-#include "cluster/command/host_admin.h"
+#include "cluster/command/hosts/host_admin.h"
 
 /* Stores a credential with the hash, group, prefix and expiry of record, which is read-only if
  * admin->is_read_only. NOT_CAPABLE: the cluster's feature level is too low. */

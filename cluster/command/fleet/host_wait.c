@@ -19,10 +19,10 @@
 #include "cluster/command/fleet/publish_successors.h"
 #include "cluster/command/fleet/staged_search.h"
 #include "cluster/command/fleet/wait_format.h"
-#include "cluster/command/progress.h"
-#include "cluster/command/rollout_view.h"
-#include "cluster/command/signals.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/progress.h"
+#include "cluster/command/hosts/rollout_view.h"
+#include "cluster/command/process/signals.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/backoff.h"
 
 #define FIRST_POLL_MS 2 /* the pause doubles up to SURVEY_POLL_MS */

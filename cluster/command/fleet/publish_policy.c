@@ -1,6 +1,6 @@
 #include "cluster/command/fleet/publish_policy.h"
 
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/rollout_pause.h"
 
 bool publish_policy_covers(const struct publish_policy *policy, struct bytes key)

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "cluster/command/fleet/rollout_format.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 
 struct adviser {
     const struct advice_facts *facts;

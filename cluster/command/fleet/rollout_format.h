@@ -2,7 +2,7 @@
 #ifndef CLUSTER_COMMAND_FLEET_ROLLOUT_FORMAT_H
 #define CLUSTER_COMMAND_FLEET_ROLLOUT_FORMAT_H
 
-#include "cluster/command/rollout_view.h"
+#include "cluster/command/hosts/rollout_view.h"
 
 /* Appends "revision 812" or "revisions 810 to 812". */
 void rollout_format_revisions(kv_rev first, kv_rev last, struct buf *ret);

@@ -5,9 +5,9 @@
 
 #include "cluster/command/cmd.h"
 #include "cluster/command/history/describe.h"
-#include "cluster/command/member_table.h"
-#include "cluster/command/rollout_view.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/member_table.h"
+#include "cluster/command/hosts/rollout_view.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/platform/clock.h"
 
 /* A reason must need no escaping, because a "publish" of an older release prints the reason of a

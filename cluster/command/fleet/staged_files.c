@@ -2,7 +2,7 @@
 
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/history_json.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 
 #define NAMED_MAX 8      /* files of one author */
 #define LOOKUPS_MAX 1000 /* of authors; each is a request */

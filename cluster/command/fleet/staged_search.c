@@ -2,7 +2,7 @@
 
 #include "cluster/command/cmd.h"
 #include "cluster/command/fleet/rollout_format.h"
-#include "cluster/command/progress.h"
+#include "cluster/command/output/progress.h"
 
 static bool concerns_host(const struct survey *survey, struct bytes folder)
 {

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "cluster/command/fleet/rollout_format.h"
-#include "cluster/command/survey_format.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/hosts/survey_format.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/platform/clock.h"
 
 #define REASONS_MAX 5 /* lines for each standing */

@@ -5,8 +5,8 @@
 #include "cluster/command/cmd.h"
 #include "cluster/command/fleet/fleet_json.h"
 #include "cluster/command/fleet/wait_format.h"
-#include "cluster/command/revision_argument.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/arguments/revision_argument.h"
+#include "cluster/command/output/terminal.h"
 
 /* Prints output if it is of the kind that the user wants, JSON or text, and releases it. So callers
  * can produce text without checking for --json. */

@@ -1,7 +1,7 @@
 #include "cluster/command/fleet/wait_warnings.h"
 
-#include "cluster/command/survey_format.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/hosts/survey_format.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/hash.h"
 
 #define LINES_MAX 3 /* of each kind */

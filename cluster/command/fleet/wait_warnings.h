@@ -6,7 +6,7 @@
 #ifndef CLUSTER_COMMAND_FLEET_WAIT_WARNINGS_H
 #define CLUSTER_COMMAND_FLEET_WAIT_WARNINGS_H
 
-#include "cluster/command/survey.h"
+#include "cluster/command/hosts/survey.h"
 
 /* Zeroed memory is empty. */
 struct wait_warnings {

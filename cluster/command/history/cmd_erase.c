@@ -4,15 +4,15 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cluster/command/flags.h"
+#include "cluster/command/arguments/flags.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/erase_report.h"
 #include "cluster/command/history/operands.h"
 #include "cluster/command/history/path_slips.h"
-#include "cluster/command/progress.h"
-#include "cluster/command/scrub.h"
-#include "cluster/command/scrub_hosts.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/progress.h"
+#include "cluster/command/scrub/scrub.h"
+#include "cluster/command/scrub/scrub_hosts.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/text.h"
 #include "proto/history_edit.h"
 #include "proto/level.h"

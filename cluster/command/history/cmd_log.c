@@ -1,7 +1,7 @@
 /* concordfs log: who changed a file or folder, and when. */
 #include <inttypes.h>
 
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/log_printer.h"
 #include "cluster/command/history/operands.h"

@@ -3,12 +3,12 @@
 #include <sys/stat.h>
 
 #include "cluster/command/history/history_json.h"
-#include "cluster/command/table.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/table.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/operands.h"
-#include "cluster/command/rollout_view.h"
-#include "cluster/command/wrong_clock.h"
+#include "cluster/command/hosts/rollout_view.h"
+#include "cluster/command/arguments/wrong_clock.h"
 #include "proto/when.h"
 
 static const char help[] =

@@ -4,7 +4,7 @@
 
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/operands.h"
-#include "cluster/command/pack.h"
+#include "cluster/command/output/pack.h"
 
 static const char help[] =
     "usage: concordfs revision [OPTION..] TIME [PATH]\n"

@@ -2,7 +2,7 @@
 #ifndef CLUSTER_COMMAND_HISTORY_COMMAND_SUMMARY_H
 #define CLUSTER_COMMAND_HISTORY_COMMAND_SUMMARY_H
 
-#include "cluster/command/location.h"
+#include "cluster/command/arguments/location.h"
 #include "cluster/command/history/reader.h"
 
 /* Appends the sentence without its subject, the program: "modified app.conf", "deleted 2,500 files

@@ -3,7 +3,7 @@
 #ifndef CLUSTER_COMMAND_HISTORY_DESCRIBE_H
 #define CLUSTER_COMMAND_HISTORY_DESCRIBE_H
 
-#include "cluster/command/location.h"
+#include "cluster/command/arguments/location.h"
 #include "cluster/command/history/reader.h"
 
 /* Returns "created", "deleted", "modified", "renamed" or "exchanged". */

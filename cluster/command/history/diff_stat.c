@@ -4,7 +4,7 @@
 
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/output.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/mem.h"
 
 #define NAME_WIDTH_MAX 50 /* a longer name shifts the rest of its line */

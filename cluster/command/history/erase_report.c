@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cluster/command/scrub.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/scrub/scrub.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/base/readable.h"
 

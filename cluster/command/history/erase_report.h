@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "cluster/command/location.h"
+#include "cluster/command/arguments/location.h"
 #include "proto/erasure.h"
 
 /* Zeroed memory with a location is empty. */

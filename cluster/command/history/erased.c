@@ -1,7 +1,7 @@
 #include "cluster/command/history/erased.h"
 
 #include "cluster/command/history/describe.h"
-#include "cluster/command/revision_argument.h"
+#include "cluster/command/arguments/revision_argument.h"
 
 const struct history_state *erased_version_of(const struct file_change *change)
 {

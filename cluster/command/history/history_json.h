@@ -3,8 +3,8 @@
 #define CLUSTER_COMMAND_HISTORY_HISTORY_JSON_H
 
 #include "cluster/command/history/undo.h"
-#include "cluster/command/location.h"
-#include "cluster/command/pack.h"
+#include "cluster/command/arguments/location.h"
+#include "cluster/command/output/pack.h"
 
 /* Adds what note says about its author. */
 void history_json_add_author(struct json_t *object, const struct note *note);

@@ -8,10 +8,10 @@
 
 #include "cluster/command/audit_command.h"
 #include "cluster/command/history/erased.h"
-#include "cluster/command/pager.h"
-#include "cluster/command/publisher_join.h"
-#include "cluster/command/style.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/process/pager.h"
+#include "cluster/command/arguments/publisher_join.h"
+#include "cluster/command/output/style.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/mem.h"
 
 /* ---- the command line ---- */

@@ -12,8 +12,8 @@
 #define CLUSTER_COMMAND_HISTORY_INVOCATION_H
 
 #include "cluster/command/options.h"
-#include "cluster/command/revision_argument.h"
-#include "cluster/command/location.h"
+#include "cluster/command/arguments/revision_argument.h"
+#include "cluster/command/arguments/location.h"
 #include "cluster/command/history/reader.h"
 
 /* Groups of options that store into a struct invocation. The first has --color. The second adds the

@@ -6,7 +6,7 @@
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/history_json.h"
 #include "cluster/command/history/output.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 
 #define LISTED_CHANGES_MAX 5 /* a command with more gets a summary instead */
 #define INDENT "    "

@@ -1,7 +1,7 @@
 #include "cluster/command/history/output.h"
 
 #include "cluster/command/history/history_json.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/command/history/describe.h"
 
 static void write_colored(const struct invocation *invocation, const char *color, struct bytes text,

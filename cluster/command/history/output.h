@@ -3,8 +3,8 @@
 #define CLUSTER_COMMAND_HISTORY_OUTPUT_H
 
 #include "cluster/command/history/invocation.h"
-#include "cluster/command/pack.h"
-#include "cluster/command/style.h"
+#include "cluster/command/output/pack.h"
+#include "cluster/command/output/style.h"
 
 /* Prints a part of a line, in color if the invocation has colours. Control characters are escaped
  * also in a pipe, where a second line could pass for another entry. */

@@ -13,7 +13,7 @@
 #ifndef CLUSTER_COMMAND_HISTORY_PATCH_H
 #define CLUSTER_COMMAND_HISTORY_PATCH_H
 
-#include "cluster/command/location.h"
+#include "cluster/command/arguments/location.h"
 #include "cluster/command/history/patch_batch.h"
 #include "proto/base/limits.h"
 

@@ -1,6 +1,6 @@
 #include "cluster/command/history/path_slips.h"
 
-#include "cluster/command/mount_path.h"
+#include "cluster/command/arguments/mount_path.h"
 
 int path_slips_check(const struct invocation *invocation, char *const *paths, int count)
 {

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cluster/command/file_locks.h"
+#include "cluster/command/keys/file_locks.h"
 #include "cluster/command/history/finishing.h"
 #include "proto/base/mem.h"
 #include "proto/companion.h"

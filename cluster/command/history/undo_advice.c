@@ -9,7 +9,7 @@
 #include "cluster/command/history/erased.h"
 #include "cluster/command/history/job_search.h"
 #include "cluster/command/history/undo_notices.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/job.h"
 #include "proto/status_report.h"

@@ -5,7 +5,7 @@
 
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/erased.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 
 #define LEASES_NAMED_MAX 20
 

@@ -1,7 +1,7 @@
 /* The client mounts, sync clients and rollouts in the summary of a member. */
 #include "cluster/command/fleet/advice_reader.h"
 #include "cluster/command/summary/summary_internal.h"
-#include "cluster/command/survey_format.h"
+#include "cluster/command/hosts/survey_format.h"
 #include "proto/base/limits.h"
 
 #define NAMES_MAX 3

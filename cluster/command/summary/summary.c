@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "cluster/client/remote.h"
-#include "cluster/command/health_check.h"
-#include "cluster/command/member_table.h"
-#include "cluster/command/style.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/admin/health_check.h"
+#include "cluster/command/output/member_table.h"
+#include "cluster/command/output/style.h"
+#include "cluster/command/output/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
 

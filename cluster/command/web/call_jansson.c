@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/command/cmd.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/output/terminal.h"
 #include "cluster/command/history/reader.h"
 #include "cluster/command/web/request.h"
 #include "cluster/command/web/typed_path.h"

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "cluster/command/revision_argument.h"
+#include "cluster/command/arguments/revision_argument.h"
 #include "cluster/command/web/api.h"
 #include "cluster/fleet/rollout_overview.h"
 

@@ -6,8 +6,8 @@
 #include "cluster/command/history/command_summary.h"
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/erased.h"
-#include "cluster/command/rollout_view.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/hosts/rollout_view.h"
+#include "cluster/command/output/terminal.h"
 
 #define COMMAND_CHANGES_MAX 12 /* that an expanded entry names */
 

@@ -1,9 +1,9 @@
 #include "cluster/command/web/typed_path.h"
 
 #include "cluster/command/history/reader.h"
-#include "cluster/command/mount_path.h"
-#include "cluster/command/revision_argument.h"
-#include "cluster/command/terminal.h"
+#include "cluster/command/arguments/mount_path.h"
+#include "cluster/command/arguments/revision_argument.h"
+#include "cluster/command/output/terminal.h"
 
 /* Returns true if key exists or may have existed. After an error it returns true as well, and
  * leaves it to the request for that key to report the error. */

@@ -1,7 +1,7 @@
 /* The output of a wait for many hosts, whose reports have any text. */
 #include "cluster/command/fleet/fleet_json.h"
 #include "cluster/command/fleet/wait_format.h"
-#include "cluster/command/survey.h"
+#include "cluster/command/hosts/survey.h"
 #include "tests/test.h"
 
 #define HOSTS 1000
