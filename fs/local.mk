@@ -11,7 +11,7 @@ libfs_a_SOURCES += \
 	fs/tree/interrupt.h fs/tree/kernel.h \
 	fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h fs/tree/state_internal.h \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
-	fs/tree/capability.c fs/tree/capability.h fs/tree/yama.c fs/tree/yama.h \
+	fs/tree/capability.c fs/tree/capability.h \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
 	fs/tree/mount_lease.c fs/tree/mount_lease.h \
 	fs/tree/descriptors.c fs/tree/descriptors.h fs/tree/killed.c fs/tree/killed.h \
@@ -36,7 +36,7 @@ libfs_a_SOURCES += \
 	fs/staging/draft.c fs/staging/draft.h fs/staging/share.c fs/staging/share.h \
 	fs/staging/fetch.c fs/staging/fetch.h fs/staging/flat.c fs/staging/flat.h fs/staging/piece.c fs/staging/piece.h \
 	fs/staging/ahead.c fs/staging/ahead.h \
-	fs/staging/edit.c fs/staging/edit.h fs/staging/prefix.c fs/staging/prefix.h \
+	fs/staging/edit.c fs/staging/edit.h \
 	fs/staging/rope.c fs/staging/rope.h fs/staging/upload.c fs/staging/upload.h \
 	fs/staging/spill.c fs/staging/spill.h fs/staging/staging.c fs/staging/staging.h
 
@@ -49,7 +49,7 @@ libfs_a_SOURCES += \
 	fs/open/estale.c fs/open/image.c fs/open/image.h fs/open/pending.c \
 	fs/open/coherence.c fs/open/coherence.h fs/open/inode.c fs/open/inode.h \
 	fs/open/order.c fs/open/order.h fs/open/refusal.c fs/open/refusal.h \
-	fs/open/closing.c fs/open/closing.h fs/open/verdict.h fs/open/open_turn.c fs/open/open_turn.h \
+	fs/open/closing.c fs/open/closing.h fs/open/verdict.h \
 	fs/open/orphans.c fs/open/orphans.h fs/open/user_search.c fs/open/user_search.h \
 	fs/open/mark.c fs/open/mark.h \
 	fs/open/moves.c fs/open/moves.h \
@@ -67,9 +67,8 @@ libfs_a_SOURCES += \
 # lock: file locks
 libfs_a_SOURCES += \
 	fs/lock/op_lock.c fs/lock/op_lock.h fs/lock/round.c fs/lock/set.c fs/lock/set.h \
-	fs/lock/guarded.c fs/lock/guarded.h \
 	fs/lock/lock_file.c fs/lock/lock_file.h \
-	fs/lock/fence.c fs/lock/fence.h fs/lock/grant.c fs/lock/grant.h fs/lock/release.c fs/lock/release.h \
+	fs/lock/fence.c fs/lock/fence.h fs/lock/release.c fs/lock/release.h \
 	fs/lock/shared.c fs/lock/shared.h fs/lock/table.c fs/lock/table.h
 
 # special: .fs and .snapshot
@@ -77,13 +76,13 @@ libfs_a_SOURCES += \
 	fs/special/control.c fs/special/control.h fs/special/partial.c fs/special/partial.h \
 	fs/special/past_access.c fs/special/past_access.h fs/special/snapshot.c fs/special/snapshot.h fs/special/stream.c fs/special/stream.h fs/special/state_internal.h \
 	fs/special/stream_lines.c \
-	fs/special/past_list.c fs/special/past_list.h fs/special/snapshot_pin.c fs/special/snapshot_pin.h \
+	fs/special/past_list.c fs/special/past_list.h \
 	fs/special/versions.c fs/special/versions.h
 
 # request: one family of requests a file
 libfs_a_SOURCES += \
 	fs/request/dir.c fs/request/dir.h fs/request/state_internal.h \
-	fs/request/dir_cache.c fs/request/dir_cache.h fs/request/dispatch.c fs/request/filesystem.c fs/request/filesystem.h \
+	fs/request/dispatch.c fs/request/filesystem.c fs/request/filesystem.h \
 	fs/request/requests.h fs/request/make.c fs/request/make.h fs/request/op_attr.c fs/request/op_dir.c \
 	fs/request/op_file.c fs/request/op_link.c fs/request/op_open.c fs/request/op_lookup.c fs/request/op_rename.c
 
@@ -114,17 +113,16 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/mount.c fs/program/mount.h fs/program/mount_arguments.c fs/program/mount_arguments.h \
 	fs/program/cmd_conflicts.c fs/program/cmd_upgrade.c fs/program/handover.c fs/program/handover.h \
 	fs/program/cmd_snapshot.c fs/program/backup_mount.c fs/program/backup_mount.h \
-	fs/program/candidate.c fs/program/candidate.h fs/program/checker.c fs/program/checker.h \
+	fs/program/candidate.c fs/program/candidate.h \
 	fs/program/client_core.c fs/program/client_core.h \
 	fs/program/receiver.c fs/program/receiver.h \
-	fs/program/dry_run.c fs/program/dry_run.h fs/program/forecast_text.c fs/program/forecast_text.h \
+	fs/program/dry_run.c fs/program/dry_run.h \
 	fs/program/sync_client.c fs/program/sync_client.h \
 	fs/program/sync_target.c fs/program/sync_target.h \
 	fs/program/cmd_sync.c fs/program/covered.c fs/program/covered.h \
 	fs/program/request_timeout.c fs/program/request_timeout.h \
-	fs/program/remembered.c fs/program/remembered.h fs/program/standby.c fs/program/standby.h \
+	fs/program/remembered.c fs/program/remembered.h \
 	fs/program/cmd_remount.c fs/program/mount_remount.c fs/program/mount_remount.h \
-	fs/program/oom.c fs/program/oom.h \
 	fs/program/keeper.c fs/program/keeper.h fs/program/keeper_link.c fs/program/keeper_link.h \
 	fs/program/mount_status.c fs/program/successor.c fs/program/successor.h \
 	fs/program/mount_upgrade.c fs/program/mount_upgrade.h
@@ -149,5 +147,4 @@ EXTRA_DIST += fs/host/README.md
 
 libfs_a_SOURCES += \
 	fs/host/host.c fs/host/host.h fs/host/output.h fs/host/report.c fs/host/report.h \
-	fs/host/one_shot.c fs/host/one_shot.h fs/host/start_wait.c fs/host/start_wait.h \
 	fs/host/sync_output.c fs/host/sync_output.h

@@ -67,7 +67,7 @@ struct note {
     struct bytes host;
     struct author author;
     struct bytes api_user;
-    struct bytes publisher; /* the name of a publishing credential (publisher.h) */
+    struct bytes publisher; /* the name of a publishing credential (mvcc/history/publisher.h) */
     uint64_t publisher_id;
     struct note_rename *renames;
     size_t rename_count;

@@ -5,11 +5,15 @@
 
 #include "proto/base/bytes.h"
 
+#define COMPANION_JOURNAL "-journal"
+#define COMPANION_WAL "-wal"
+#define COMPANION_SHM "-shm"
 #define COMPANION_COUNT 3
 
 static inline struct bytes companion_suffix(size_t index)
 {
-    static const char *const suffixes[COMPANION_COUNT] = {"-journal", "-wal", "-shm"};
+    static const char *const suffixes[COMPANION_COUNT] = {COMPANION_JOURNAL, COMPANION_WAL,
+                                                          COMPANION_SHM};
     return bytes_of_text(suffixes[index]);
 }
 

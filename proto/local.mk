@@ -44,7 +44,6 @@ libproto_a_SOURCES = \
 	proto/auth.c proto/auth.h \
 	proto/author.c proto/author.h \
 	proto/client_folders.c proto/client_folders.h \
-	proto/gaps.c proto/gaps.h \
 	proto/path_pattern.c proto/path_pattern.h proto/sync_rules.c proto/sync_rules.h \
 	proto/undone_keys.c proto/undone_keys.h \
 	proto/job.c proto/job.h \
@@ -67,10 +66,8 @@ libproto_a_SOURCES = \
 	proto/quota_room.c proto/quota_room.h \
 	proto/piece_edit.c proto/piece_edit.h \
 	proto/mount_metrics.h \
-	proto/publisher.h proto/publisher_pb.c \
 	proto/request.h proto/request_pb.h \
 	proto/rollout.c proto/rollout.h proto/rollout_pb.c \
-	proto/rollout_edits.c proto/rollout_edits.h \
 	proto/rollout_actions.c proto/rollout_actions.h \
 	proto/rollout_pause.c proto/rollout_pause.h \
 	proto/socket_pb.c \

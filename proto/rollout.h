@@ -7,7 +7,7 @@
  *     changed/FOLDER   the *mark*. Apply puts it in each revision that changes the folder, and the
  *                      leader deletes it when a rollout takes those changes. So its create revision
  *                      is the first change that waits, and its mod revision the last
- *     edits/FOLDER     apply records the last edits and their job (rollout_edits.h)
+ *     edits/FOLDER     apply records the last edits and their job (mvcc/store/rollout_edits.h)
  *     admitted/FOLDER  while a rollout runs, the hosts that may have the target; on a way back,
  *                      the hosts that still keep the target
  *     guard/FOLDER     a "publish --rollback" without a policy (cluster/fleet/rollout/guard.h)

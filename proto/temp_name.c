@@ -2,6 +2,7 @@
 
 #include "proto/base/check.h"
 #include "proto/kv.h"
+#include "proto/companion.h"
 
 /* Removes text from the end of name, if something precedes it. */
 static bool cut_suffix(struct bytes *name, const char *text)
@@ -58,7 +59,8 @@ struct bytes temp_name_original(struct bytes name)
         return cut_suffix(&stem, ".~") ? stem : name;
     }
     if (cut_backup_suffix(&name) || cut_suffix(&name, ".new") || cut_suffix(&name, ".tmp") ||
-        cut_suffix(&name, ".save") || cut_suffix(&name, "-journal") || cut_suffix(&name, "-wal"))
+        cut_suffix(&name, ".save") || cut_suffix(&name, COMPANION_JOURNAL) ||
+        cut_suffix(&name, COMPANION_WAL))
         return name;
     if (bytes_starts_with(name, BYTES_LITERAL("#")) && cut_suffix(&name, "#"))
         return bytes_skip(name, 1);

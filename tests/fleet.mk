@@ -20,6 +20,8 @@ tests_fuzz_fuzz_hosts_SOURCES = tests/fuzz/fuzz_hosts.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_hosts_LDADD = libcluster.a libraft.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(NET_LIBS)
 tests_fuzz_fuzz_hosts_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
+UNIT += tests/unit/fleet/test_gaps
+tests_unit_fleet_test_gaps_LDADD = $(CLUSTER_LDADD)
 UNIT += tests/unit/fleet/test_expiry
 tests_unit_fleet_test_expiry_SOURCES = tests/unit/fleet/test_expiry.c $(SERVICE_FIXTURE)
 tests_unit_fleet_test_expiry_LDADD = $(CLUSTER_LDADD)

@@ -18,7 +18,7 @@ tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/service/waves.c tests/sim/service/system.h tests/sim/service/system_uv.c tests/sim/service/writers.c \
 	tests/sim/door/kv_direct.c fs/hook/probe_schedule.c cluster/mirror/trial.c \
 	proto/base/mutant.c proto/feed.c mvcc/history/feed.c mvcc/mirror/copy.c cluster/fleet/feeds.c \
-	cluster/fleet/rollout/admission.c cluster/fleet/rollout/folder_way_back.c cluster/fleet/rollout/waves.c \
+	cluster/fleet/rollout/folder_way_back.c cluster/fleet/rollout/waves.c \
 	cluster/fleet/rollout/census.c cluster/fleet/rollout/losses.c \
 	mvcc/history/feed_window.c mvcc/store/rollout_marks.c \
 	cluster/fleet/rollout/folder_running.c cluster/fleet/rollout/folder_undo.c \

@@ -34,8 +34,6 @@ tests_unit_proto_test_kv_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
 UNIT += tests/unit/proto/test_kv_pb
 tests_unit_proto_test_kv_pb_LDADD = libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOBUF_C_LIBS)
 
-UNIT += tests/unit/proto/test_gaps
-tests_unit_proto_test_gaps_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
 UNIT += tests/unit/proto/test_sync_rules
 tests_unit_proto_test_sync_rules_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
 UNIT += tests/unit/proto/test_undone_keys

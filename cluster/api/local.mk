@@ -19,8 +19,6 @@ libcluster_a_SOURCES += \
 	cluster/api/lock_pb.c \
 	cluster/api/maintenance_pb.c \
 	cluster/api/metrics.c \
-	cluster/api/metrics_peers.c cluster/api/metrics_peers.h \
-	cluster/api/metrics_process.c cluster/api/metrics_process.h \
 	cluster/api/range_cache.c cluster/api/range_cache.h \
 	cluster/api/range_stream.c cluster/api/range_stream.h \
 	cluster/api/reply.c cluster/api/reply.h \
@@ -29,15 +27,13 @@ libcluster_a_SOURCES += \
 	cluster/api/snapshot_pb.c \
 	cluster/api/unary.c cluster/api/unary.h \
 	cluster/api/watch.c \
-	cluster/api/watch_quota.c cluster/api/watch_quota.h \
-	cluster/api/watch_request.c cluster/api/watch_request.h
+	cluster/api/watch_quota.c cluster/api/watch_quota.h
 
 # api/auth: passwords and tokens
 libcluster_a_SOURCES += \
 	cluster/api/auth/access.c cluster/api/auth/access.h \
 	cluster/api/auth/claims_jansson.c cluster/api/auth/claims.h \
 	cluster/api/auth/jwt.c cluster/api/auth/jwt.h \
-	cluster/api/auth/key_file.c cluster/api/auth/key_file.h \
 	cluster/api/auth/password.c cluster/api/auth/password.h \
 	cluster/api/auth/tokens.c cluster/api/auth/tokens.h
 

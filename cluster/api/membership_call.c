@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/api/audit_call.h"
-#include "cluster/audit/audit_request.h"
+#include "cluster/audit/audit.h"
 #include "proto/base/mem.h"
 
 /* etcd's errors for the refusals of the leader. The first row that matches the code and the kind of

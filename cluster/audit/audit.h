@@ -13,6 +13,7 @@
 #ifndef CLUSTER_AUDIT_H
 #define CLUSTER_AUDIT_H
 
+#include "cluster/member/node.h"
 #include "proto/author.h"
 #include "proto/base/log.h"
 
@@ -42,5 +43,16 @@ char *audit_format(const struct audit_log *log, const struct audit_user *user,
                    struct bytes command);
 /* Logs line, unless code says that its request had no effect, and frees it. line may be NULL. */
 void audit_finish(const struct audit_log *log, char *line, enum err_code code);
+
+/* ---- requests as commands ---- */
+
+/* Describes a request as the command that would send it (audit.h). The description has no password,
+ * hash or token, and no value but that of a setting. Pure. */
+
+/* Appends nothing unless request changes users, roles, alarms or settings, or compacts. */
+void audit_describe_request(const struct kv_request *request, struct buf *ret);
+/* ask is one that etcd's API can express. */
+void audit_describe_ask(const struct node_ask *ask, const struct membership *membership,
+                        struct buf *ret);
 
 #endif

@@ -15,7 +15,6 @@ libcluster_a_SOURCES += \
 	cluster/command/admin/health_check.c cluster/command/admin/health_check.h \
 	cluster/command/admin/report_jansson.c cluster/command/admin/report.h \
 	cluster/command/arguments/ambiguity.c cluster/command/arguments/ambiguity.h \
-	cluster/command/arguments/etcd_variables.c cluster/command/arguments/etcd_variables.h \
 	cluster/command/arguments/flags.c cluster/command/arguments/flags.h \
 	cluster/command/arguments/location.c cluster/command/arguments/location.h \
 	cluster/command/arguments/mount_path.c cluster/command/arguments/mount_path.h \
@@ -23,10 +22,8 @@ libcluster_a_SOURCES += \
 	cluster/command/arguments/revision_argument.c cluster/command/arguments/revision_argument.h \
 	cluster/command/arguments/wrong_clock.c cluster/command/arguments/wrong_clock.h \
 	cluster/command/backup/backup_file.c cluster/command/backup/backup_file.h \
-	cluster/command/backup/backup_place.c cluster/command/backup/backup_place.h \
 	cluster/command/backup/backup_save_pb.c cluster/command/backup/backup_save.h \
 	cluster/command/backup/backup_series.c cluster/command/backup/backup_series.h \
-	cluster/command/backup/download_pb.c cluster/command/backup/download.h \
 	cluster/command/daemon/cmd_serve.c \
 	cluster/command/daemon/daemon.c cluster/command/daemon/daemon.h \
 	cluster/command/daemon/daemon_folder.c \
@@ -48,10 +45,8 @@ libcluster_a_SOURCES += \
 	cluster/command/keys/cmd_txn.c \
 	cluster/command/keys/cmd_watch.c \
 	cluster/command/keys/file_locks.c cluster/command/keys/file_locks.h \
-	cluster/command/keys/load.c cluster/command/keys/load.h \
 	cluster/command/keys/rpc_command_pb.c cluster/command/keys/rpc_command_pb.h \
 	cluster/command/keys/session_pb.c cluster/command/keys/session.h \
-	cluster/command/keys/txn_text.c cluster/command/keys/txn_text.h \
 	cluster/command/output/member_table.c cluster/command/output/member_table.h \
 	cluster/command/output/pack_jansson.c cluster/command/output/pack.h \
 	cluster/command/output/progress.c cluster/command/output/progress.h \
@@ -59,7 +54,6 @@ libcluster_a_SOURCES += \
 	cluster/command/output/table.c cluster/command/output/table.h \
 	cluster/command/output/terminal.c cluster/command/output/terminal.h \
 	cluster/command/process/child.c cluster/command/process/child.h \
-	cluster/command/process/log_file.c cluster/command/process/log_file.h \
 	cluster/command/process/pager.c cluster/command/process/pager.h \
 	cluster/command/process/signals.c cluster/command/process/signals.h \
 	cluster/command/process/supervisor.c cluster/command/process/supervisor.h \
@@ -72,8 +66,7 @@ libcluster_a_SOURCES += \
 	cluster/command/scrub/cmd_compact.c \
 	cluster/command/scrub/repack.c cluster/command/scrub/repack.h \
 	cluster/command/scrub/scrub.c cluster/command/scrub/scrub.h \
-	cluster/command/scrub/scrub_hosts.c cluster/command/scrub/scrub_hosts.h \
-	cluster/command/scrub/scrub_output.c cluster/command/scrub/scrub_output.h
+	cluster/command/scrub/scrub_hosts.c cluster/command/scrub/scrub_hosts.h
 
 libcluster_a_SOURCES += \
 	cluster/command/summary/cmd_status.c \

@@ -8,7 +8,7 @@
 #define CLUSTER_FLEET_EXPIRY_LIST_H
 
 #include "cluster/fleet/records.h"
-#include "cluster/net/tls_validity.h"
+#include "cluster/net/tls_check.h"
 #include "proto/status_report.h"
 
 #define EXPIRY_LIST_MAX 64

@@ -4,7 +4,7 @@
 
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 
 /* The longest validity of an invitation for a single occasion: a day, and an hour more because its
  * start and end come from different clocks. */

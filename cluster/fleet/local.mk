@@ -14,6 +14,7 @@ libcluster_a_SOURCES += \
 libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.h \
 	cluster/fleet/records_pb.c cluster/fleet/records.h \
 	cluster/fleet/enrolment.c cluster/fleet/enrolment.h cluster/fleet/expiry.c cluster/fleet/expiry.h \
+	cluster/fleet/gaps.c cluster/fleet/gaps.h \
 	cluster/fleet/expiry_list.c cluster/fleet/expiry_list.h \
 	cluster/fleet/invitation_use.c cluster/fleet/invitation_use.h \
 	cluster/fleet/lockout.c cluster/fleet/lockout.h \
@@ -52,7 +53,6 @@ libcluster_a_SOURCES += \
 	cluster/fleet/rollout/rollouts.c cluster/fleet/rollout/rollouts.h \
 	cluster/fleet/rollout/roster.c cluster/fleet/rollout/roster.h \
 	cluster/fleet/rollout/steps.c cluster/fleet/rollout/steps.h \
-	cluster/fleet/rollout/admission.c cluster/fleet/rollout/admission.h \
 	cluster/fleet/rollout/census.c cluster/fleet/rollout/census.h \
 	cluster/fleet/rollout/losses.c cluster/fleet/rollout/losses.h \
 	cluster/fleet/rollout/outages.c cluster/fleet/rollout/outages.h \

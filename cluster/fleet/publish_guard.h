@@ -27,7 +27,7 @@
 #define CLUSTER_FLEET_PUBLISH_GUARD_H
 
 #include "cluster/fleet/publish_protocol.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 
 /* A range of files ends with the one that reaches this size, and then has "more". */
 #define PUBLISH_GUARD_RANGE_BYTES (2 * (size_t)CLIENT_CHUNK_BYTES)

@@ -1,4 +1,4 @@
-/* The one call between a publisher (proto/publisher.h) and a member.
+/* The one call between a publisher (mvcc/history/publisher.h) and a member.
  *
  *     publisher  secret         request              request
  *     member            empty           response             response ..

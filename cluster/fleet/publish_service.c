@@ -7,7 +7,7 @@
  *
  * *main* is the kv request that publish_guard.h has made of it. The *subject* is the file whose
  * chunks or locks it requests. *Staging* uploads chunks, or manages their lease. The *receipts*
- * list the last changes of the credential with their revisions (proto/publisher.h). Writes need no
+ * list the last changes of the credential with their revisions (mvcc/history/publisher.h). Writes need no
  * second read of the credential, because apply checks it.
  */
 #include "cluster/fleet/publish_service.h"

@@ -9,7 +9,7 @@
  *     key              the fleet key, which members prove to hosts
  *     member/ID        the addresses at which hosts reach that member
  *     mount/ID         the prefix of that member's own mount, if it has --on-change
- *     publisher/ID, receipts/ID    see proto/publisher.h
+ *     publisher/ID, receipts/ID    see mvcc/history/publisher.h
  *     retry            the last "host retry". Members act when it is written
  *     revoked/ID       a host that must not return with the invitation that it has
  *

@@ -16,17 +16,176 @@
  */
 #include "cluster/mirror/etcd_feeder.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
-#include "cluster/import/pager.h"
 #include "cluster/fleet/expiry_list.h"
-#include "cluster/mirror/etcd_items.h"
+#include "cluster/import/pager.h"
 #include "cluster/mirror/etcd_link.h"
 #include "cluster/mirror/etcd_messages.h"
-#include "cluster/mirror/etcd_rollback.h"
+#include "cluster/mirror/feeder.h"
 #include "cluster/mirror/host_identity.h"
+#include "proto/base/hash.h"
 #include "proto/base/mem.h"
+#include "proto/feed.h"
+#include "proto/pieces.h"
+
+/* ---- a source that has gone back ---- */
+
+/* Remembers that etcd has lost revisions of a copy, in the file "etcd-rollback" of the data folder.
+ * The file names the copy by its cluster and its time of adoption, so it does not apply to the copy
+ * that an adoption makes. Blocking. */
+
+struct etcd_rollback {
+    uint64_t cluster_id; /* 0: there was none */
+    kv_time adopted;
+};
+
+#define FILE_NAME "etcd-rollback"
+
+static struct etcd_rollback etcd_rollback_read(const char *data_path)
+{
+    char *path = mem_xformat("%s/" FILE_NAME, data_path), line[64] = "", *rest;
+    FILE *file = fopen(path, "re");
+    free(path);
+    if (file && !fgets(line, sizeof line, file))
+        line[0] = '\0';
+    if (file)
+        fclose(file);
+    uint64_t cluster_id = strtoull(line, &rest, 16);
+    return (struct etcd_rollback){cluster_id, strtoll(rest, NULL, 10)};
+}
+
+/* Errors: IO, NO_SPACE. */
+static enum err_code etcd_rollback_write(const char *data_path, struct etcd_rollback rollback,
+                                         struct err *err)
+{
+    int folder = open(data_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int flags = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW;
+    int fd = folder < 0 ? -1 : openat(folder, FILE_NAME, flags, 0600);
+    enum err_code code = ERR_OK;
+    if (fd < 0 ||
+        dprintf(fd, "%" PRIx64 " %" PRId64 "\n", rollback.cluster_id, rollback.adopted) < 0 ||
+        fsync(fd) != 0 || fsync(folder) != 0)
+        code = err_set_errno(err, errno, "cannot write \"%s/" FILE_NAME "\"", data_path);
+    if (fd >= 0)
+        close(fd);
+    if (folder >= 0)
+        close(folder);
+    return code;
+}
+
+/* ---- items of a feed ---- */
+
+/* Turns etcd's keys into items of the feed, and passes them to a mirror. Loop thread only. */
+
+/* Set daemon and prefix, which are borrowed, and zero the rest. */
+struct etcd_items {
+    const struct feeder_context *daemon;
+    struct bytes prefix;
+
+    struct buf message;
+    kv_time time; /* of the seed or revision */
+    bool has_warned;
+};
+
+static bool is_mirrored(struct bytes prefix, struct bytes key)
+{
+    return key.size <= KEY_SIZE_MAX && bytes_starts_with(key, prefix) &&
+           !bytes_starts_with(key, BYTES_LITERAL(KV_SYSTEM_PREFIX));
+}
+
+/* Passes on what was added. Nothing needs to be released afterwards. */
+static void etcd_items_flush(struct etcd_items *items)
+{
+    mirror_receive(items->daemon->mirror, buf_bytes(&items->message));
+    buf_release(&items->message);
+}
+
+static void etcd_items_add(struct etcd_items *items, const struct feed_item *item)
+{
+    feed_item_encode(item, &items->message);
+    if (items->message.size >= FEED_MESSAGE_BYTES)
+        etcd_items_flush(items);
+}
+
+/* kind: FEED_SEED or FEED_BEGIN. */
+static void etcd_items_begin(struct etcd_items *items, enum feed_kind kind, kv_rev revision)
+{
+    items->time = clock_wall_ns(clock_system());
+    etcd_items_add(items, &(struct feed_item){.kind = kind, .point = {revision, items->time}});
+}
+
+/* The ids of the pieces depend only on the version, so they are the same if that comes again. */
+static void add_pieces(struct etcd_items *items, const struct kv_item *item, struct buf *ret_list)
+{
+    uint64_t seed = hash_bytes((uint64_t)item->mod_revision, item->key), last_id = 0;
+    for (struct bytes rest = item->value; rest.size; rest = bytes_skip(rest, PIECE_SIZE)) {
+        /* "| 1" avoids the id 0, which stands for zeros that are not stored. */
+        struct piece_extent extent = {.id = hash_u64(seed + rest.size) | 1,
+                                      .size = rest.size < PIECE_SIZE ? rest.size : PIECE_SIZE};
+        etcd_items_add(items, &(struct feed_item){.kind = FEED_PIECE,
+                                                  .piece_id = extent.id,
+                                                  .value = bytes_of(rest.data, extent.size)});
+        piece_list_append(ret_list, &last_id, &extent);
+    }
+}
+
+static void add_put(struct etcd_items *items, const struct kv_item *item)
+{
+    struct buf list = {0};
+    if (item->value.size > FILE_SIZE_WHOLE)
+        add_pieces(items, item, &list);
+    etcd_items_add(items,
+                   &(struct feed_item){.kind = FEED_PUT,
+                                       .key = item->key,
+                                       .value = list.size ? buf_bytes(&list) : item->value,
+                                       .value_kind = list.size ? FEED_VALUE_LIST : FEED_VALUE_BYTES,
+                                       .version = item->version,
+                                       .point = {item->mod_revision, items->time},
+                                       .created = {item->create_revision, items->time}});
+    buf_release(&list);
+}
+
+/* Skips a key that a mirror cannot hold: one of the system range, or a very long one. */
+static void etcd_items_add_change(struct etcd_items *items, enum kv_event_kind kind,
+                                  const struct kv_item *item)
+{
+    if (!is_mirrored(items->prefix, item->key)) {
+        if (!items->has_warned)
+            items->daemon->say(items->daemon->context, LOG_LEVEL_WARNING,
+                               "the copy omits keys of etcd that are longer than 16 KiB, or begin "
+                               "with \"" KV_SYSTEM_PREFIX "\"");
+        items->has_warned = true;
+    } else if (kind == KV_EVENT_PUT) {
+        add_put(items, item);
+    } else {
+        etcd_items_add(
+            items, &(struct feed_item){.kind = FEED_DELETE, .key = item->key, .is_ordinary = true});
+    }
+}
+
+/* Returns a hash of range, which is equal for etcd's keys and for a mirror's copy of them.
+ * A range of a mirror omits large values, so only their size counts. */
+static uint64_t etcd_items_digest(struct bytes prefix, const struct kv_range_result *range)
+{
+    uint64_t digest = 0;
+    for (size_t i = 0; i < range->count; i++) {
+        const struct kv_item *item = &range->items[i];
+        if (!is_mirrored(prefix, item->key))
+            continue;
+        digest = hash_bytes(hash_u64(digest + (uint64_t)item->mod_revision), item->key);
+        digest = hash_bytes(digest + item->size,
+                            item->size > FILE_SIZE_WHOLE ? BYTES_EMPTY : item->value);
+    }
+    return digest;
+}
+
+/* ---- the feeder ---- */
 
 #define QUIET_MS 20 /* after events, before the rest of the way to a target is bridged */
 #define BRIDGE_AGAIN_MS 500

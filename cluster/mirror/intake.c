@@ -3,7 +3,7 @@
  *
  * mirror_receive only queues a message. intake_turn passes its items to take(), which applies
  * changes to the current copy, and builds a seed beside it. It stops while a job runs, before a
- * revision that lies in a gap (proto/gaps.h), and before the end of a revision while the mirror is
+ * revision that lies in a gap (cluster/fleet/gaps.h), and before the end of a revision while the mirror is
  * held. The end of a stream drops the queue and raises intake.number, by which callers notice it.
  *
  * The label of a copy stores these fields of its feed_source (proto/feed.h), among others:
@@ -23,7 +23,7 @@
 #include "mvcc/mirror/differences.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
-#include "proto/gaps.h"
+#include "cluster/fleet/gaps.h"
 #include "proto/level.h"
 #include "proto/meta.h"
 

@@ -6,10 +6,8 @@ libcluster_a_SOURCES += \
 	cluster/mirror/grpc_link.h cluster/mirror/grpc_link_uv.c
 libcluster_a_SOURCES += \
 	cluster/mirror/etcd_feeder.c cluster/mirror/etcd_feeder.h \
-	cluster/mirror/etcd_items.c cluster/mirror/etcd_items.h \
 	cluster/mirror/etcd_link.h cluster/mirror/etcd_link.c \
-	cluster/mirror/etcd_messages.h cluster/mirror/etcd_messages_pb.c \
-	cluster/mirror/etcd_rollback.c cluster/mirror/etcd_rollback.h
+	cluster/mirror/etcd_messages.h cluster/mirror/etcd_messages_pb.c
 libcluster_a_SOURCES += cluster/mirror/member_feeder.c cluster/mirror/member_feeder.h \
 	cluster/mirror/member_link.h cluster/mirror/member_link.c \
 	cluster/mirror/host_identity.c cluster/mirror/host_identity.h

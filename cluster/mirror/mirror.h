@@ -59,7 +59,7 @@ struct mirror_options {
     /* Reads that are not serializable wait for a barrier, and fail with TIMEOUT without a source.
      * Otherwise all reads are local. */
     bool is_strict;
-    /* Revisions that lie in a gap (proto/gaps.h) wait in the stream. They are applied together with
+    /* Revisions that lie in a gap (cluster/fleet/gaps.h) wait in the stream. They are applied together with
      * the end of the gap, with no read between them. */
     bool avoids_gaps;
     enum mirror_arrivals arrivals;

@@ -15,6 +15,4 @@ libcluster_a_SOURCES += \
 	cluster/net/tls_check.c cluster/net/tls_check.h \
 	cluster/net/tls_context.c cluster/net/tls_context.h \
 	cluster/net/tls_identity.c cluster/net/tls_identity.h \
-	cluster/net/tls_library.c cluster/net/tls_library.h \
-	cluster/net/tls_pipe.c cluster/net/tls_pipe.h \
-	cluster/net/tls_validity.c cluster/net/tls_validity.h
+	cluster/net/tls_pipe.c cluster/net/tls_pipe.h

@@ -13,7 +13,7 @@
 #include <time.h>
 
 #include "cluster/net/key_tls.h"
-#include "cluster/net/tls_validity.h"
+#include "cluster/net/tls_check.h"
 #include "proto/base/err.h"
 
 /* Paths; copied. */

@@ -3,7 +3,6 @@ libcluster_a_SOURCES += \
 	cluster/rpc/budget.c cluster/rpc/budget.h \
 	cluster/rpc/call_metrics.c cluster/rpc/call_metrics.h \
 	cluster/rpc/metrics_text.c cluster/rpc/metrics_text.h \
-	cluster/rpc/gzip.c cluster/rpc/gzip.h \
 	cluster/rpc/headers.h \
 	cluster/rpc/http1_parser.c cluster/rpc/http1_parser.h \
 	cluster/rpc/percent.h \

@@ -1,11 +1,49 @@
 /* gRPC's framing: a stream's bytes are messages, each behind a prefix of five bytes that says
  * whether it is compressed, and its size. A message that lies whole in what rpc_receive was given
  * is not copied. */
-#include "cluster/rpc/rpc_internal.h"
-
+#define ZLIB_CONST
 #include <stdio.h>
+#include <zlib.h>
 
-#include "cluster/rpc/gzip.h"
+#include "cluster/rpc/rpc_internal.h"
+#include "proto/base/bytes.h"
+#include "proto/base/check.h"
+#include "proto/base/err.h"
+
+/* ---- gzip ---- */
+
+/* Decompresses gzip (RFC 1952) with zlib. Any thread. */
+
+#define GZIP_FORMAT (16 + MAX_WBITS)
+
+/* Appends the content of from to ret, which the caller releases also after an error.
+ * Errors: TOO_BIG ret would exceed size_max; INVALID from is damaged or incomplete. */
+static enum err_code gzip_inflate(struct bytes from, size_t size_max, struct buf *ret)
+{
+    uint8_t chunk[16384];
+    z_stream stream = {.next_in = from.data, .avail_in = (uInt)from.size};
+    CHECK(stream.avail_in == from.size);
+    CHECK(inflateInit2(&stream, GZIP_FORMAT) == Z_OK);
+    int result = Z_OK;
+    bool fits = true;
+    while (result == Z_OK && fits) {
+        stream.next_out = chunk;
+        stream.avail_out = sizeof(chunk);
+        result = inflate(&stream, Z_NO_FLUSH);
+        size_t size = sizeof(chunk) - stream.avail_out;
+        fits = ret->size + size <= size_max;
+        if (fits)
+            buf_append(ret, bytes_of(chunk, size));
+        if (result == Z_STREAM_END && stream.avail_in) /* another member follows */
+            result = inflateReset(&stream);
+    }
+    (void)inflateEnd(&stream);
+    if (!fits)
+        return ERR_TOO_BIG;
+    return result == Z_STREAM_END ? ERR_OK : ERR_INVALID;
+}
+
+/* ---- frames ---- */
 
 /* Inflating costs time on the loop. Output above the usual ratio is limited per connection. */
 #define INFLATE_RATIO_FREE 32

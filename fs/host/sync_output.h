@@ -8,8 +8,65 @@
 #ifndef FS_HOST_SYNC_OUTPUT_H
 #define FS_HOST_SYNC_OUTPUT_H
 
-#include "fs/host/one_shot.h"
-#include "fs/host/start_wait.h"
+#include "fs/host/host.h"
+#include "fs/sync/engine.h"
+
+/* ---- the wait at a start ---- */
+
+/* Decides how long the start of a sync client waits for the changes that it has missed.
+ *
+ * It waits for one verdict on a state that the source has confirmed, and then for its installation.
+ * It takes no later state meanwhile, so a busy source cannot keep it waiting. A host must boot
+ * without a network, so it gives up at an outage, or after HOST_TRIAL_PATIENCE_MS of silence. It
+ * waits no longer than that for --on-change either.
+ *
+ * Loop thread only.
+ */
+
+/* Until the verdict. A service manager would end a longer start, and with it the download. */
+#define START_WAIT_MAX_MS 300000
+
+enum start_wait {
+    START_AWAITS_VERDICT,
+    START_AWAITS_FILES, /* no check may begin */
+    START_WAIT_IS_OVER,
+};
+
+/* Advances *wait. Call it after each turn of the engine. Returns as mirror_turn does. */
+int64_t start_wait_turn(enum start_wait *wait, const struct host *host, struct engine *engine);
+
+/* ---- the output ---- */
+
+/* ---- --once ---- */
+
+/* Decides when "sync --once" ends, and with which result.
+ *
+ * It waits for one verdict on a state that the source has confirmed since the start, and takes no
+ * later state, so a busy source cannot keep it running. Then it waits for the installation and the
+ * commands, which have time limits. A command that has failed in an earlier run is repeated.
+ *
+ * Loop thread only.
+ */
+
+/* Zero it first. */
+struct one_shot {
+    bool has_verdict; /* the state is accepted or has failed, so no further check may begin */
+
+    /* private */
+    struct err failure; /* why the accepted files are not the newest */
+    int64_t stall_ns;   /* when the source counts as stalled, unless there is progress */
+    uint64_t seed_bytes;
+    bool has_run_hook; /* in this process; otherwise a stored failure is repeated once */
+};
+
+/* Call it before each turn of the gate, once shown has a copy. Returns as mirror_turn does. */
+int64_t one_shot_turn(struct one_shot *shot, const struct host *host, struct engine *engine);
+/* Returns true at the end, and then sets *ret, whose code is OK after a success. hook may be NULL.
+ */
+bool one_shot_is_over(struct one_shot *shot, const struct engine_state *state, struct hook *hook,
+                      struct err *ret);
+
+/* ---- the output ---- */
 
 /* Each call gets sync_output.context. */
 struct sync_owner {

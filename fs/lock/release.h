@@ -1,5 +1,5 @@
 /* Releases a lock, after saving what was written under it (fs/open/coherence.h): its file,
- * the companions of that file (fence.h), and the files that it guards (guarded.h). The files of a
+ * the companions of that file (fence.h), and the files that it guards (release.c). The files of a
  * database with shared memory are saved when the last lock of the host ends. Loop thread only. */
 #ifndef FS_LOCK_RELEASE_H
 #define FS_LOCK_RELEASE_H

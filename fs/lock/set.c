@@ -83,7 +83,7 @@ void lock_set_grant(struct lock_set *set, const struct lock *wanted)
             continue;
         join(&joined, held);
         /* A write lock that is renewed or extended still guards the files opened since its first
-         * grant (guarded.h). */
+         * grant (release.c). */
         if (held->is_write && is_cut_by(held, &joined) && held->opened < joined.opened)
             joined.opened = held->opened;
     }

@@ -20,7 +20,7 @@ struct lock {
     int64_t host; /* the lease of its mount; 0: this mount */
     uint64_t owner, handle;
     uint64_t start, end; /* end inclusive */
-    uint64_t opened;     /* this mount's count of opens when it was granted (guarded.h) */
+    uint64_t opened;     /* this mount's count of opens when it was granted (release.c) */
     enum lock_kind kind;
     pid_t pid;
     pid_t thread; /* that has requested it on this mount; 0: unknown */

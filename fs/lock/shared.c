@@ -1,6 +1,7 @@
 #include "fs/lock/shared.h"
 
 #include "proto/base/check.h"
+#include "proto/companion.h"
 
 /* The file names of one kind of database. */
 static const struct family {
@@ -8,7 +9,7 @@ static const struct family {
     bool has_stem;       /* otherwise, the ends are whole names */
     enum shared_name certainty;
 } families[] = {
-    {{"-shm", "-wal", ""}, true, SHARED_YES},
+    {{COMPANION_SHM, COMPANION_WAL, ""}, true, SHARED_YES},
     {{"lock.mdb", "data.mdb"}, false, SHARED_YES},
     {{".mdb-lock", ".mdb"}, true, SHARED_YES},
     {{"-lock", ""}, true, SHARED_MAYBE},

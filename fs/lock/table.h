@@ -40,7 +40,7 @@
  * lost during an election. */
 #define LOCK_LEASE_S 10
 
-/* The progress of guarded.c. */
+/* The progress of saving what a lock has guarded (release.c). */
 struct guarded {
     uint64_t after, last; /* the images with numbers between these remain */
     op_step step;         /* NULL: it has not begun */
@@ -59,7 +59,7 @@ struct locking {
      * by the table. */
     void (*next)(struct fs_op *op);
     int error; /* of the saves before a release */
-    /* The rest is the state of grant.c and release.c. keeps_lock: the request is for a read lock,
+    /* The rest is the state of op_lock.c and release.c. keeps_lock: the request is for a read lock,
      * so its release only saves. ends_writing: it ends a write lock. is_named: it has already tried
      * to commit a pending name. */
     bool keeps_lock, ends_writing, is_named;

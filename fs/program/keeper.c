@@ -8,22 +8,67 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/types.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "fs/kernel/remount.h"
 #include "fs/program/mount_note.h"
 #include "fs/program/mountpoint.h"
-#include "fs/program/oom.h"
 #include "fs/program/request_timeout.h"
 #include "fs/tree/fs.h"
 #include "fs/tree/process.h"
 #include "proto/base/libc.h"
 #include "proto/base/mem.h"
+#include "proto/base/proc.h"
+
+/* ---- the OOM killer ---- */
+
+/* Makes the kernel kill the daemon, and not its keeper, when memory runs out.
+ *
+ * The keeper exempts itself, and its daemons keep the oom_score_adj of the first start. If it lacks
+ * the privilege for that (CAP_SYS_RESOURCE), they get one more than it has.
+ */
+
+#define OOM_NEVER (-1000)
+#define OOM_FIRST 1000
+
+static int value_of(pid_t process)
+{
+    char text[16];
+    (void)proc_read(process, "oom_score_adj", text, sizeof(text));
+    return (int)strtol(text, NULL, 10);
+}
+
+/* Gives a daemon that value. A failure is ignored. */
+static void oom_adjust(pid_t process, int value)
+{
+    int fd;
+    if (proc_open(process, "oom_score_adj", O_WRONLY, &fd) != PROC_YES)
+        return;
+    dprintf(fd, "%d", value);
+    close(fd);
+}
+
+/* Call it in a keeper that begins, also after an upgrade, with its present daemon. Returns the
+ * value for all daemons. */
+static int oom_protect_keeper(pid_t daemon)
+{
+    oom_adjust(getpid(), OOM_NEVER);
+    int own = value_of(getpid());
+    if (own == OOM_NEVER)
+        return value_of(daemon);
+    int value = own < OOM_FIRST ? own + 1 : own;
+    oom_adjust(daemon, value);
+    return value;
+}
+
+/* ---- the keeper ---- */
 
 #define CRASH_WINDOW_MS 60000
 #define LOOK_MS 1000        /* between two looks for a daemon that cannot end */

@@ -12,7 +12,6 @@
 #include "fs/open/rescue.h"
 #include "fs/lock/op_lock.h"
 #include "fs/request/dir.h"
-#include "fs/request/dir_cache.h"
 #include "fs/request/requests.h"
 #include "fs/request/state_internal.h"
 #include "fs/special/control.h"

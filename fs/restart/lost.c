@@ -13,6 +13,7 @@
 #include "fs/request/dir.h"
 #include "fs/special/control.h"
 #include "proto/base/libc.h"
+#include "proto/companion.h"
 
 #define LOGGED_FILES_MAX 100
 
@@ -241,7 +242,7 @@ static void answer_closed(struct fs_op *op)
  * connection's other calls fail. */
 static bool is_new_wal_index(const struct fs_op *op)
 {
-    const struct bytes name = node_name(op->node), ending = BYTES_LITERAL("-shm");
+    const struct bytes name = node_name(op->node), ending = BYTES_LITERAL(COMPANION_SHM);
     return inode_is_page_read(op) && name.size > ending.size &&
            bytes_equal(bytes_skip(name, name.size - ending.size), ending);
 }

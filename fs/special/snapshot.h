@@ -2,7 +2,7 @@
  * Nodes: .snapshot is NODE_SNAPSHOTS below its directory; REV is NODE_PAST below that, and
  * stands for the directory at that revision, read-only.
  *
- * REV is a revision, a time or a pin (proto/when.h, snapshot_pin.h). Each spelling has its own node, which keeps its revision. A
+ * REV is a revision, a time or a pin (proto/when.h). Each spelling has its own node, which keeps its revision. A
  * time is resolved only once no later entry can change the result, so the kernel may cache it as it does a number. It
  * caches no absent name, so a future time appears when it has come. After a compaction, requests on a cached node get
  * ESTALE, and the LOOKUP that follows gets ENOENT.
@@ -48,5 +48,25 @@ void snapshot_answer(struct fs_op *op, kv_rev revision);
 struct history_scope snapshot_scope(struct fs_op *op);
 /* Submits a copy of query. What it points to must live until step runs. */
 void snapshot_query(struct fs_op *op, const struct history_query *query, op_step step);
+
+/* ---- pins ---- */
+
+/* Pins in a mount: .snapshot/NAME is a copy of the folder that compaction does not delete.
+ *
+ * A pin is read as an old revision (proto/history.h), so its nodes are NODE_PAST. Only root and the
+ * member's user may use pins (past_access.h); for other users their names do not exist.
+ *
+ * The kernel does not cache the name of a pin: any host may release a pin and create another one of
+ * that name, and each lookup must be authorized. The new pin has another revision, and so other
+ * nodes. Requests on the nodes of a released pin fail with ESTALE.
+ *
+ * A thread that walks a pin looks its name up for each file. Its lookups within 20 ms share one
+ * read barrier, as long as local state still has that pin.
+ */
+
+/* LOOKUP, MKDIR and RMDIR of request.name in op->node, a .snapshot. Each responds to op. */
+void snapshot_pin_lookup(struct fs_op *op);
+void snapshot_pin_create(struct fs_op *op);
+void snapshot_pin_release(struct fs_op *op);
 
 #endif

@@ -13,7 +13,7 @@ struct special_state {
     struct buf
         control_texts[FS_CONTROL_FILES];     /* as they were when the kernel was told their size */
     uid_t control_readers[FS_CONTROL_FILES]; /* for whom the texts were made */
-    struct { /* snapshot_pin.c: the last lookup behind a read barrier */
+    struct { /* snapshot.c: the last lookup of a pin behind a read barrier */
         pid_t thread;
         uint64_t folder;         /* the id of the node of its .snapshot */
         kv_rev revision, newest; /* of the pin, and of the store */
@@ -29,7 +29,7 @@ struct snapshot_op {
     struct versions_search *search;
     struct past_load *load;
     uint64_t epoch;   /* past_access.c: fs->epoch when a check began */
-    bool has_barrier; /* snapshot_pin.c */
+    bool has_barrier; /* snapshot.c */
 };
 OP_SPACE_DEFINE(snapshot_of, struct snapshot_op, snapshot)
 

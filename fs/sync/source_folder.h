@@ -8,7 +8,7 @@
  *   - Nothing is flushed, so the folder of an earlier process is never used.
  *
  * source_folder_clean needs a stat for each unchanged file, and on a tmpfs also a read.
- * source_folder_prepare has the same cost, unless the folder is watched (folder_watch.h) and
+ * source_folder_prepare has the same cost, unless the folder is watched with inotify and
  * nothing has modified it.
  *
  * Errors: IO, NO_SPACE. Blocking; one thread at a time.

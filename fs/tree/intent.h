@@ -12,6 +12,9 @@
 #ifndef FS_INTENT_H
 #define FS_INTENT_H
 
+#include <stdbool.h>
+#include <sys/types.h>
+
 #include "proto/base/proc.h"
 
 /* Checks whether thread is in a system call that makes, removes, renames or changes a file by its
@@ -49,5 +52,22 @@ enum proc_answer intent_is_rename(pid_t thread);
 /* For tests: intent_is_change and intent_is_rename, by the text of /proc/TID/syscall. */
 bool intent_in_syscall(const char *text);
 bool intent_renames(const char *text);
+
+/* ---- Yama ---- */
+
+/* Predicts whether the security module Yama lets this process read the system call of another.
+ *
+ * Trying is no way to find out. Yama logs each refusal as a "ptrace attach", with the command line,
+ * and so waits for the memory lock of that process (proto/base/proc.h).
+ *
+ * Each call decides anew, because the scope can change at any time. On a kernel without Yama, only
+ * the first call costs anything. A program that opts in with PR_SET_PTRACER is treated like all
+ * others, because nothing shows that. Any thread may call these functions.
+ */
+
+/* Returns false if Yama would refuse /proc/THREAD/syscall. Something else may still refuse it. */
+bool yama_allows(pid_t thread);
+/* Returns true if it refuses that for ordinary programs. */
+bool yama_is_restricting(void);
 
 #endif

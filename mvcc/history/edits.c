@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "proto/pieces.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 
 #define RECORD_SIZE_MAX_OF_EDIT ((size_t)4 * XATTR_SIZE_MAX) /* with the framing of each xattr */
 
@@ -13,7 +13,7 @@ static enum err_code malformed(const struct history_source *source)
 }
 
 /* A publishing credential may refer only to pieces that it has staged itself. Their ids and leases
- * carry bits of its own id (proto/publisher.h). */
+ * carry bits of its own id (mvcc/history/publisher.h). */
 static bool may_use_piece(const struct history_source *source, uint64_t id, const struct head *head)
 {
     return !source->publisher || (publisher_has_number(source->publisher, id) &&

@@ -1,7 +1,7 @@
 /* Collects the versions of an erasure, and adds the other places that hold their content: the
  * chunks of large files, and the copies that released pins have left. The result is a plan
  * (proto/erasure.h). erasure_plan.h decides which files go into the list. A chunk stays if a
- * version of another file uses it (shared_pieces.h).
+ * version of another file uses it (erasure_list.c).
  *
  * Each listed version has a *payer*: the file under which the plan reports the freed bytes. A
  * *remark* is an item of the plan that names a file whose content is not erased.

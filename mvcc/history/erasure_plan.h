@@ -22,7 +22,7 @@
  *
  * A file that was moved or linked out of the paths keeps its content there, and the plan names it
  * in a remark. The plan also names each other file whose old versions share chunks with the erased
- * files (shared_pieces.h). Chunks that no version uses belong to no path, and are always erased.
+ * files (erasure_list.c). Chunks that no version uses belong to no path, and are always erased.
  * erasure_output.h adds the output of failed commands.
  *
  * HISTORY_ERASE_FOUND_PLAN takes no lives, but only the versions that a search for a text has found

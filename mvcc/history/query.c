@@ -1,20 +1,162 @@
 #include "mvcc/history/query.h"
 
-#include "mvcc/history/answers.h"
+#include "mvcc/history/compare.h"
 #include "mvcc/history/effect.h"
 #include "mvcc/history/erasure_plan.h"
 #include "mvcc/history/erasure_search.h"
 #include "mvcc/history/events.h"
 #include "mvcc/history/feed.h"
-#include "mvcc/history/folder.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/history/published_moves.h"
 #include "mvcc/history/runs.h"
+#include "mvcc/history/source.h"
 #include "mvcc/history/times.h"
 #include "mvcc/history/undo.h"
+#include "mvcc/index/names.h"
 #include "mvcc/index/range.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
+#include "proto/companion.h"
+#include "proto/history_edit.h"
+
+/* ---- a folder's entries ---- */
+
+/* Answers HISTORY_LIST (proto/history.h): one page of the names in a folder at a revision or in a
+ * pin. Each name is returned as a difference from an empty tree. */
+
+static enum err_code add(const struct history_source *source, struct bytes key, kv_rev revision,
+                         bool is_directory, struct history_result *ret)
+{
+    struct tree_side side;
+    enum err_code code = tree_side_at(source, key, revision, is_directory, &side);
+    /* A folder that exists only because keys are below it has no record, but is listed too. */
+    side.state.exists = true;
+    if (is_directory)
+        side.state.meta.type = META_DIRECTORY;
+    ret->differences[ret->count++] =
+        (struct history_difference){key, is_directory, HISTORY_EXISTENCE, .after = side.state};
+    return code;
+}
+
+static enum err_code add_all(const struct history_source *source, const struct kv_list *list,
+                             kv_rev revision, struct history_result *ret)
+{
+    struct kv_list_result names = {0};
+    struct buf path = {0};
+    enum err_code code =
+        revision == source->newest
+            ? names_list(source->view, list, source->arena, &names, source->err)
+            : names_list_at(source->view, list, revision, source->arena, &names, source->err);
+    ret->more = names.more;
+    /* A name can be both a file and a folder, and then has two differences. */
+    ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, 2 * names.count);
+    for (size_t i = 0; i < names.count && !code; i++) {
+        const struct kv_name *name = &names.names[i];
+        buf_assign(&path, list->directory);
+        buf_append(&path, name->name);
+        struct bytes key = arena_copy(source->arena, buf_bytes(&path));
+        if (name->has_value || name->has_node)
+            code = add(source, key, revision, false, ret);
+        if (!code && name->is_directory)
+            code = add(source, key, revision, true, ret);
+    }
+    buf_release(&path);
+    return code;
+}
+
+static enum err_code folder_list(const struct history_source *source,
+                                 const struct history_query *query, struct history_result *ret)
+{
+    kv_rev revision = query->revision ? query->revision : source->newest;
+    struct history_pin pin;
+    /* The folder itself. The root has an empty key, and always exists. */
+    struct kv_name own = {.is_directory = true};
+    enum err_code code = pins_check_source(source, &query->scope, revision, &pin);
+    if (!code && query->scope.key.size)
+        code = tree_name_at(source, query->scope.key, revision, &own);
+    if (code)
+        return code;
+    if (!own.is_directory)
+        return err_set(source->err, ERR_NOT_FOUND, "no such file or folder");
+    struct buf directory = {0};
+    buf_append(&directory, query->scope.key);
+    if (query->scope.kind != HISTORY_EVERYTHING)
+        buf_append_u8(&directory, '/');
+    struct kv_list list = {.directory = buf_bytes(&directory),
+                           .after = query->after,
+                           .has_after = query->has_after,
+                           .limit = query->limit ? query->limit : HISTORY_PAGE_MAX};
+    code = add_all(source, &list, revision, ret);
+    buf_release(&directory);
+    return code;
+}
+
+/* ---- answers for many paths ---- */
+
+/* The queries that have one answer for each of many paths: HISTORY_CONTENTS and HISTORY_LOCKS. They
+ * save a command a round trip for each file. */
+
+#define CONTENTS_SIZE_MAX (2 * (size_t)CLIENT_CHUNK_BYTES) /* the result ends after passing it */
+
+static enum err_code read_content(const struct history_source *source, struct bytes key,
+                                  kv_rev revision, struct bytes *ret)
+{
+    struct kv_range_result found;
+    enum err_code code =
+        pins_check_readable(source->view, revision, source->floor, source->newest, source->err);
+    if (!code)
+        code = range_read(source->view, &(struct kv_range){.key = key}, revision, source->arena,
+                          &found, source->err);
+    if (!code && found.count)
+        *ret = found.items[0].value;
+    return code == ERR_COMPACTED ? ERR_OK : code;
+}
+
+static enum err_code find_lock(const struct history_source *source, struct bytes key,
+                               struct bytes *ret)
+{
+    struct tree_side file;
+    struct kv_range_result found;
+    enum err_code code = tree_side_at(source, key, source->newest, false, &file);
+    if (code || !file.state.exists)
+        return code;
+    struct kv_range locks = kv_range_of_locks(file.state.meta.file_id, source->arena);
+    locks.count_only = true;
+    code = range_read(source->view, &locks, source->newest, source->arena, &found, source->err);
+    if (!code && found.total)
+        *ret = BYTES_LITERAL("locked");
+    return code;
+}
+
+static enum err_code find_protection(const struct history_source *source, struct bytes key,
+                                     struct bytes *ret)
+{
+    struct bytes stem = companion_stem(key);
+    enum err_code code = find_lock(source, key, ret);
+    return code || !stem.size ? code : find_lock(source, stem, ret);
+}
+
+static enum err_code answers_read(const struct history_source *source,
+                                  const struct history_query *query, struct history_result *ret)
+{
+    bool wants_locks = query->kind == HISTORY_LOCKS;
+    size_t limit = wants_locks ? HISTORY_PAGE_MAX : query->revision_count, size = 0;
+    struct cursor paths = cursor_of(query->edits);
+    struct history_edit path;
+    enum err_code code = ERR_OK;
+    ret->answers = ARENA_NEW_ARRAY(source->arena, struct bytes, limit);
+    while (!code && ret->answer_count < limit && size <= CONTENTS_SIZE_MAX &&
+           history_edit_next(&paths, &path)) {
+        size_t index = ret->answer_count++;
+        struct bytes *answer = &ret->answers[index];
+        code = wants_locks ? find_protection(source, path.key, answer)
+                           : read_content(source, path.key, query->revisions[index], answer);
+        size += answer->size;
+    }
+    return paths.failed ? err_set(source->err, ERR_INVALID, "the paths are malformed") : code;
+}
+
+/* ---- queries ---- */
 
 #define PAGE_BYTES_MAX ((size_t)4 * MIB)
 #define PAGE_FIRST_CAPACITY 8

@@ -1,4 +1,4 @@
-/* What apply lets a publishing credential (proto/publisher.h) do. It reads the credential at each
+/* What apply lets a publishing credential (mvcc/history/publisher.h) do. It reads the credential at each
  * entry, so a request in flight changes nothing after a revocation.
  *
  *     lease     grant, renew and revoke its own, of at most PUBLISHER_LEASE_MAX_S
@@ -24,7 +24,7 @@
 #include "mvcc/history/plan.h"
 #include "mvcc/store/txn.h"
 #include "proto/kv_pb.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 
 /* The publisher of an entry. It lives in the txn's arena. */
 struct txn_publisher {

@@ -6,7 +6,7 @@
 #include "proto/base/mutant.h"
 #include "proto/base/wire.h"
 #include "proto/feed.h"
-#include "proto/rollout_edits.h"
+#include "mvcc/store/rollout_edits.h"
 #include "proto/temp_name.h"
 
 #define FIELD_STATE 6 /* of a Record; apply does not depend on the rest being valid */

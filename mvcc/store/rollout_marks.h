@@ -1,7 +1,7 @@
 /* The apply rule of rollouts (proto/rollout.h): a revision that changes a folder with a policy also
  * puts that folder's key below ROLLOUT_CHANGED_PREFIX, the *mark*. So no change, whichever program
  * has made it, can reach a feed before it is known to be unconfirmed. From LEVEL_SAFEGUARDS on, an
- * edit also updates the folder's key below ROLLOUT_EDITS_PREFIX (proto/rollout_edits.h). Any
+ * edit also updates the folder's key below ROLLOUT_EDITS_PREFIX (mvcc/store/rollout_edits.h). Any
  * change, even one that is no edit, creates that key if it is missing, so that its create_revision
  * shows how far back the record of edits is complete.
  *

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The daemon reads the system call of a caller exactly where Yama allows it (fs/tree/yama.h). The kernel logs each
+# The daemon reads the system call of a caller exactly where Yama allows it (fs/tree/intent.h). The kernel logs each
 # refusal, and waits for the caller's memory lock to do so. tests/differ/yama.c stands in for Yama.
 # shellcheck disable=SC2016,SC2086,SC2317
 . "$(dirname "$0")/lib.sh"

@@ -16,7 +16,7 @@ mount_client "$strict" --join "$invitation" -o reads=strict
 applied
 
 # The revisions between the removal of a file and the end of its replacement are a gap
-# (proto/gaps.h). In it, hosts keep showing the old file, unless their reads are strict. set -C
+# (cluster/fleet/gaps.h). In it, hosts keep showing the old file, unless their reads are strict. set -C
 # makes the shell use O_EXCL, so that the new file is saved before it is closed.
 set -C
 rm "$app/site" && exec 3>"$app/site"

@@ -114,7 +114,7 @@ JSON_PLACES: dict[str, list[str]] = {
     "history_json_jansson.c state_of": [place + side for place in CHANGES for side in ("before.", "after.")],
     "http.c answer": ["/version "],
     "http.c health_answer": ["/health "],
-    "log_printer.c": ["log "],
+    "cmd_log.c": ["log "],
     "pack_jansson.c": [],
     "publish_wait.c": ["publish "],
     "report_jansson.c member_of": ["member list ", "status members[]."],

@@ -19,7 +19,7 @@
 #include "cluster/serve/join_source.h"
 #include "proto/history_edit.h"
 #include "proto/pieces.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 #include "proto/rollout.h"
 
 #define OWNER 1234
@@ -322,7 +322,7 @@ static void test_rollouts(void)
     expect(&admin, "its end", delete_key(T(ROLLOUT_GUARD_PREFIX "/")), ERR_OK);
 }
 
-/* The ids of a publisher begin with bits of its own id (proto/publisher.h), so flipping bit 50
+/* The ids of a publisher begin with bits of its own id (mvcc/history/publisher.h), so flipping bit 50
  * leaves its range. The lease foreign is in that range, but admin has granted it. A time to live of
  * 0 revokes a lease. */
 static void test_pieces(void)

@@ -17,7 +17,7 @@ struct jwt;
 
 /* options: "pub-key=FILE,priv-key=FILE,sign-method=METHOD,ttl=TIME"; of the keys one is enough:
  * with the public one alone tokens are read, and others make them. HMAC has a private one, whose
- * bytes are the secret. ttl as "5m" or "300s". The forms of keys are in key_file.h.
+ * bytes are the secret. ttl as "5m" or "300s". The forms of keys are in jwt.c.
  * INVALID, IO: an option is wrong, or a key cannot work with the method; the text says why. */
 enum err_code jwt_new(struct jwt **ret, struct bytes options, struct err *err) MUST_USE;
 void jwt_free(struct jwt *jwt);

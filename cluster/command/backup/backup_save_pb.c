@@ -3,20 +3,400 @@
 #include "cluster/command/backup/backup_save.h"
 
 #include <errno.h>
+#include <fnmatch.h>
+#include <openssl/evp.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
+#include "cluster/client/remote.h"
 #include "cluster/client/remote_pb.h"
-#include "cluster/command/backup/backup_place.h"
+#include "cluster/command/arguments/location.h"
+#include "cluster/command/backup/backup_file.h"
 #include "cluster/command/backup/backup_series.h"
-#include "cluster/command/backup/download.h"
+#include "cluster/command/hosts/host_admin.h"
 #include "cluster/command/output/progress.h"
 #include "cluster/command/output/terminal.h"
+#include "cluster/fleet/records.h"
+#include "cluster/member/backup/archive.h"
 #include "cluster/member/backup/archive_backend.h"
 #include "cluster/member/backup/backups.h"
+#include "cluster/net/algorithm.h"
+#include "cluster/platform/clock.h"
+#include "cluster/platform/datadir.h"
 #include "mvcc/home/ancestry.h"
+#include "proto/base/check.h"
 #include "proto/base/mem.h"
+
+/* ---- the download ---- */
+
+/* Downloads a backup from an etcd API server to a file. Blocking. */
+
+#define RESTARTS_MAX 60 /* one a second */
+
+struct download {
+    struct remote *remote;
+    struct backend *rows; /* if not NULL, this local store is saved instead of downloading */
+    struct backup_file *file;
+    void (*progress)(uint64_t size);
+    uint64_t size;
+    EVP_MD_CTX *digest;
+    struct buf tail; /* not hashed yet: the last bytes are the checksum, also of etcd's snapshots */
+    struct err *err;
+};
+
+static enum err_code take(struct download *download, struct bytes bytes)
+{
+    struct buf *tail = &download->tail;
+    buf_append(tail, bytes);
+    if (tail->size > ARCHIVE_DIGEST_SIZE) {
+        size_t hashed = tail->size - ARCHIVE_DIGEST_SIZE;
+        CHECK(EVP_DigestUpdate(download->digest, tail->data, hashed));
+        memmove(tail->data, tail->data + hashed, ARCHIVE_DIGEST_SIZE);
+        tail->size = ARCHIVE_DIGEST_SIZE;
+    }
+    download->size += bytes.size;
+    download->progress(download->size);
+    return backup_file_write(download->file, bytes, download->err);
+}
+
+static enum err_code take_response(struct download *download, struct bytes message)
+{
+    struct arena arena = {0};
+    const Api__SnapshotResponse *response =
+        remote_unpack(&api__snapshot_response__descriptor, message, &arena, download->err);
+    enum err_code code = response ? take(download, message_bytes(response->blob)) : ERR_CORRUPT;
+    arena_release(&arena);
+    return code;
+}
+
+static enum err_code take_all(struct download *download, struct remote_stream *stream)
+{
+    enum err_code code = ERR_OK;
+    int64_t heard_ns = clock_monotonic_ns(clock_system());
+    while (!code) {
+        struct bytes message;
+        if (remote_stream_take(stream, &message)) {
+            code = take_response(download, message);
+            heard_ns = clock_monotonic_ns(clock_system());
+        } else if (stream->has_ended) {
+            *download->err = stream->err;
+            return stream->code;
+        } else if (clock_monotonic_ns(clock_system()) - heard_ns > SOCKET_ANSWER_MAX_S * NS_PER_S) {
+            code = err_set(download->err, ERR_TIMEOUT, "the server has sent nothing for %d s",
+                           SOCKET_ANSWER_MAX_S);
+        } else {
+            remote_turn(download->remote, REMOTE_COMMAND_MS);
+        }
+    }
+    return code;
+}
+
+static enum err_code take_rows(struct download *download)
+{
+    struct archive_writer *writer = archive_writer_new(download->rows);
+    struct buf chunk = {0};
+    enum err_code code = ERR_OK;
+    for (uint64_t left = 1; !code && left; buf_clear(&chunk)) {
+        code = archive_write(writer, TRANSFER_CHUNK_BYTES, &chunk, &left, download->err);
+        if (!code)
+            code = take(download, buf_bytes(&chunk));
+    }
+    buf_release(&chunk);
+    archive_writer_free(writer);
+    return code;
+}
+
+static enum err_code receive(struct download *download)
+{
+    if (download->rows)
+        return take_rows(download);
+    struct remote_stream stream = {0};
+    uint8_t digest[ARCHIVE_DIGEST_SIZE];
+    enum err_code code;
+    do {
+        code = remote_stream_open(download->remote, &stream, "/etcdserverpb.Maintenance/Snapshot",
+                                  download->err);
+        if (code)
+            break;
+        remote_stream_send(&stream, BYTES_EMPTY, true);
+        code = take_all(download, &stream);
+    } while (stream.needs_login && !download->size && !download->tail.size);
+    remote_stream_close(&stream);
+    CHECK(EVP_DigestFinal_ex(download->digest, digest, NULL));
+    if (!code && !bytes_equal(buf_bytes(&download->tail), bytes_of(digest, sizeof digest)))
+        code = err_set(download->err, ERR_CORRUPT,
+                       "the backup arrived with a wrong checksum; save it again");
+    return code;
+}
+
+static enum err_code save_once(struct download download)
+{
+    enum err_code code = algorithm_require_digest("SHA256", download.err);
+    if (code)
+        return code;
+    download.digest = EVP_MD_CTX_new();
+    CHECK(download.digest && EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL));
+    code = receive(&download);
+    EVP_MD_CTX_free(download.digest);
+    buf_release(&download.tail);
+    return code;
+}
+
+/* Downloads, and starts again if the server has replaced its store meanwhile. The repair of a
+ * damaged table does that, and ends all backups in progress. */
+static enum err_code save_with_restarts(struct download download)
+{
+    for (int restarts = 0;; restarts++) {
+        enum err_code code = save_once(download);
+        if (!code || restarts == RESTARTS_MAX || download.err->cause != ERR_CAUSE_STORE_REPLACED ||
+            !backup_file_rewind(download.file))
+            return code;
+        sleep(1);
+    }
+}
+
+/* Loads the whole backup into a store in folder, and compacts it there. The caller closes *ret. */
+static enum err_code load_present(struct download whole, const char *folder, struct backend **ret)
+{
+    struct archive_summary summary;
+    struct backup_file file;
+    FILE *stream = NULL;
+    whole.file = &file;
+    backup_file_init_in(&file, folder);
+    enum err_code code = backup_file_create(&file, whole.err);
+    if (!code)
+        code = save_with_restarts(whole);
+    if (!code)
+        code = backup_file_read(&file, &stream, whole.err);
+    char *store = mem_xformat("%s/store", folder);
+    if (!code)
+        code = backend_leveldb_open(
+            ret, &(struct backend_leveldb_options){.folder = store, .create = true}, whole.err);
+    if (!code)
+        code = archive_read(stream, *ret, &summary, whole.err);
+    if (stream)
+        fclose(stream);
+    backup_file_close(&file);
+    free(store);
+    return code ? code : restore_drop_history(*ret, summary.state.level, whole.err);
+}
+
+/* Saves a backup without history. The download always has the history, so it is loaded into a
+ * temporary store, compacted there, and written out again. */
+static enum err_code save_present(struct download download)
+{
+    const char *beside = download.file->folder;
+    struct scratch_folder folder;
+    enum err_code code =
+        scratch_open(&folder, beside ? beside : scratch_place("/var/tmp"), download.err);
+    if (!code)
+        code = load_present(download, folder.path, &download.rows);
+    if (!code)
+        code = save_with_restarts(download);
+    backend_close(download.rows);
+    scratch_close(&folder);
+    return code;
+}
+
+/* Writes a whole backup to file, and checks its checksum. progress gets the bytes so far. Without
+ * history it is compacted in a temporary folder beside file, or in $TMPDIR. Errors: those of
+ * remote.h; CORRUPT (wrong checksum), IO, NO_SPACE, DENIED. */
+static enum err_code download_backup(struct remote *remote, struct backup_file *file,
+                                     bool has_history, void (*progress)(uint64_t size),
+                                     struct err *err)
+{
+    struct download download = {.remote = remote, .file = file, .progress = progress, .err = err};
+    return has_history ? save_with_restarts(download) : save_present(download);
+}
+
+/* ---- the place of the file ---- */
+
+/* Finds out whether the destination of a backup is in a concordfs mount, and who receives it there.
+ * Blocking; needs no quorum. */
+
+struct backup_place {
+    uint64_t cluster_id;         /* of the mount; 0: it is in none */
+    char group[FLEET_NAME_SIZE]; /* of a host or an invitation whose prefix has it; "": none */
+    bool is_in_data_folder;
+};
+
+#define FUSE_MAGIC 0x65735546 /* older kernel headers lack it */
+
+struct search {
+    struct location location;
+    struct client client;
+    struct backup_place *place;
+};
+
+/* Notes the group of a host, or of an unexpired invitation, whose prefix has the destination. */
+static enum err_code take_record(void *context, const struct kv_item *item)
+{
+    struct search *search = context;
+    struct bytes key = search->location.scope.key;
+    struct fleet_host host;
+    struct fleet_invitation invitation;
+    if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_HOST_PREFIX))) {
+        if (fleet_host_decode(item, &host) && bytes_starts_with(key, host.prefix))
+            memcpy(search->place->group, host.group, FLEET_NAME_SIZE);
+    } else if (fleet_invitation_decode(item, &invitation) &&
+               invitation.expires > host_admin_now() && bytes_starts_with(key, invitation.prefix)) {
+        memcpy(search->place->group, invitation.group, FLEET_NAME_SIZE);
+    }
+    return ERR_OK;
+}
+
+static enum err_code read_records(struct search *search, const char *prefix, struct err *err)
+{
+    struct buf end = {0};
+    struct client_header header = {0};
+    struct client_range walk = {.each = take_record, .context = search};
+    kv_prefix_end(&end, bytes_of_text(prefix));
+    walk.range = (struct kv_range){
+        .key = bytes_of_text(prefix), .range_end = buf_bytes(&end), .serializable = true};
+    enum err_code code = client_range(&search->client, &walk, &header, err);
+    search->place->cluster_id = header.cluster_id;
+    buf_release(&end);
+    return code;
+}
+
+static enum err_code ask_member(struct search *search, struct err *err)
+{
+    const struct location *location = &search->location;
+    enum err_code code =
+        client_open(&search->client, location->whole ? location->whole : location->mountpoint, err);
+    if (!code)
+        code = read_records(search, FLEET_INVITATION_PREFIX, err);
+    if (!code)
+        code = read_records(search, FLEET_HOST_PREFIX, err);
+    client_close(&search->client);
+    return code;
+}
+
+static bool is_stored_in_fuse(const struct backup_file *file)
+{
+    struct statfs filesystem;
+    bool is_stored = file->folder
+                         ? statfs(file->folder, &filesystem) == 0
+                         : backup_file_is_durable(file) && fstatfs(file->fd, &filesystem) == 0;
+    return is_stored && filesystem.f_type == FUSE_MAGIC;
+}
+
+/* Returns a path by which to find the mount and the prefix of the destination. Prefixes are
+ * folders, so any name will do for a new file. Returns NULL for a deleted file. */
+static char *path_of(const struct backup_file *file)
+{
+    if (file->folder)
+        return mem_xformat("%s/backup", file->folder);
+    char *link = mem_xformat("/proc/self/fd/%d", file->fd), *path = realpath(link, NULL);
+    free(link);
+    return path;
+}
+
+static bool has_file(const char *folder, const char *name)
+{
+    char *path = mem_xformat("%s/%s", folder, name);
+    bool exists = access(path, F_OK) == 0;
+    free(path);
+    return exists;
+}
+
+static bool is_data_folder(const char *path)
+{
+    return has_file(path, "lock") &&
+           (has_file(path, "identity") || has_file(path, "joining") || datadir_is_of_client(path));
+}
+
+/* Returns true for a name that a data folder uses (datadir.h). It is refused even if no such file
+ * exists yet, because the next start would misread the backup as that file. */
+static bool is_reserved(const char *name)
+{
+    static const char *const patterns[] = {"lock",
+                                           "identity",
+                                           "key",
+                                           "generations",
+                                           "options",
+                                           "joining",
+                                           "restoring",
+                                           "join-failed",
+                                           "former",
+                                           "aside-*",
+                                           DATADIR_WAL,
+                                           "store",
+                                           "store-[0-9]*",
+                                           "current",
+                                           "arrival",
+                                           "verdict",
+                                           "copies",
+                                           "discarded",
+                                           "conflicts",
+                                           DATADIR_MOUNT_NOTE,
+                                           "restarted",
+                                           "sock",
+                                           "log",
+                                           DATADIR_CLIENT_MARK,
+                                           DATADIR_BACKUP_MARK};
+    for (size_t i = 0; i < ARRAY_COUNT(patterns); i++)
+        if (fnmatch(patterns[i], name, 0) == 0)
+            return true;
+    return false;
+}
+
+/* Returns NULL if the destination has no path. */
+static char *real_path_of(const struct backup_file *file)
+{
+    if (!file->folder)
+        return path_of(file);
+    const char *target = file->target ? file->target : "backup", *slash = strrchr(target, '/');
+    char *folder = realpath(file->folder, NULL);
+    char *path = folder ? mem_xformat("%s/%s", folder, slash ? slash + 1 : target) : NULL;
+    free(folder);
+    return path;
+}
+
+static enum err_code check_data_folders(const struct backup_file *file, struct backup_place *place,
+                                        struct err *err)
+{
+    enum err_code code = ERR_OK;
+    char *path = real_path_of(file);
+    for (char *slash; !code && path && (slash = strrchr(path, '/'));) {
+        *slash = '\0';
+        if (!is_data_folder(path))
+            continue;
+        place->is_in_data_folder = true;
+        if (is_reserved(slash + 1))
+            code = err_set(err, ERR_DENIED,
+                           "\"%s\" belongs to the data folder \"%s\"; save the backup outside it",
+                           slash + 1, path);
+    }
+    free(path);
+    return code;
+}
+
+/* Errors: DENIED (it is one of a data folder's own files); those of client_open and client_call for
+ * the member of that mount. */
+static enum err_code backup_place_find(const struct backup_file *file, struct backup_place *ret,
+                                       struct err *err)
+{
+    struct search search = {.place = ret};
+    *ret = (struct backup_place){0};
+    enum err_code code = check_data_folders(file, ret, err);
+    char *path = !code && is_stored_in_fuse(file) ? path_of(file) : NULL;
+    if (!path)
+        return code;
+    code = location_of_path(path, &search.location, err);
+    free(path);
+    if (code == ERR_NOT_FOUND)
+        return ERR_OK;
+    if (!code)
+        code = ask_member(&search, err);
+    location_release(&search.location);
+    return code ? err_wrap(err, code, "find the hosts that would receive \"%s\"", file->name)
+                : code;
+}
+
+/* ---- saving ---- */
 
 struct saving {
     const struct backup_save *options;

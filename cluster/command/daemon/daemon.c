@@ -2,21 +2,75 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cluster/command/process/log_file.h"
 #include "cluster/command/output/progress.h"
-#include "cluster/command/process/supervisor.h"
 #include "cluster/command/output/terminal.h"
+#include "cluster/command/process/supervisor.h"
 #include "mvcc/backend/table_fault.h"
 #include "proto/base/crash.h"
+#include "proto/base/file_io.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+
+/* ---- the log file ---- */
+
+/* DATA/log, the standard error of a daemon in the background, and its rotation.
+ *
+ * A rotation is one rename to DATA/log.1, so a crash loses no line, and it needs no free space. A
+ * daemon and its keeper share the file. Each notices the other's rotation, or that of a tool such
+ * as logrotate, before its next message. The new file gets the group and mode of the old one.
+ *
+ * Any thread.
+ */
+
+#define LOG_SIZE_MAX ((off_t)MIB)
+
+/* Does not rotate a symbolic link, because that leads to a file that somebody else manages. */
+static bool rotate(int folder)
+{
+    struct stat name;
+    return fstatat(folder, "log", &name, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(name.st_mode) &&
+           renameat(folder, "log", folder, "log.1") == 0;
+}
+
+static bool attach(int folder)
+{
+    struct stat log;
+    bool exists = fstatat(folder, "log", &log, 0) == 0;
+    bool is_rotated = exists && log.st_size > LOG_SIZE_MAX && rotate(folder);
+    if (exists && !is_rotated && file_io_is_same(STDERR_FILENO, &log))
+        return true;
+    int fd = openat(folder, "log", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return false;
+    if (is_rotated && fchown(fd, (uid_t)-1, log.st_gid) == 0)
+        (void)fchmod(fd, log.st_mode & 0666);
+    dup2(fd, STDERR_FILENO);
+    close(fd);
+    return true;
+}
+
+/* Rotates the log in the open data folder if it exceeds 1 MiB, and makes standard error refer to
+ * the current one. Returns false, and leaves standard error as it is, if that cannot be opened. */
+static bool log_file_attach(int folder)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* or two threads could both rotate */
+    pthread_mutex_lock(&lock);
+    bool is_attached = attach(folder);
+    pthread_mutex_unlock(&lock);
+    return is_attached;
+}
+
+/* ---- the daemon ---- */
 
 #define PROGRESS_MARK 'p'           /* on the pipe: a line of progress follows */
 #define NOTICE_MARK 'n'             /* a line follows that stays on the terminal; any other byte is the status */

@@ -8,7 +8,7 @@
 #include "cluster/command/output/terminal.h"
 #include "proto/base/limits.h"
 #include "proto/base/readable.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 
 #define REFUNDS_SIZE 64
 

@@ -1,4 +1,4 @@
-/* The publishing credentials (proto/publisher.h) in "concordfs host". */
+/* The publishing credentials (mvcc/history/publisher.h) in "concordfs host". */
 #ifndef CLUSTER_COMMAND_FLEET_HOST_PUBLISHERS_H
 #define CLUSTER_COMMAND_FLEET_HOST_PUBLISHERS_H
 

@@ -13,6 +13,7 @@
 #define CLUSTER_COMMAND_FLEET_PUBLISH_SAFEGUARDS_H
 
 #include "cluster/command/fleet/publish_plan.h"
+#include "cluster/command/history/invocation.h"
 
 /* Fill in the first field, and zero the others. */
 struct publish_safeguards {
@@ -37,5 +38,40 @@ bool publish_safeguards_is_secret(const struct publish_safeguards *self,
 /* Prints every reason for the refusal, with its remedy, on standard error. */
 void publish_safeguards_print(const struct publish_safeguards *self);
 void publish_safeguards_release(struct publish_safeguards *self);
+
+/* ---- limits of the cluster ---- */
+
+/* Checks a publish against the limits of the cluster before anything is uploaded, because staged
+ * data displaces history. The store checks again when it applies the change. */
+
+/* Skips the limits that an older member does not report. Errors:
+ *   TOO_BIG    a file exceeds max_file_size
+ *   TOO_WIDE   the change exceeds rename_keys or rename_bytes
+ *   NO_SPACE   it exceeds the quota, or the disk of the member
+ *   and those of client_call */
+enum err_code publish_limits_check(const struct publish_plan *plan, struct err *err) MUST_USE;
+
+/* ---- pauses ---- */
+
+/* What "rollout pause" (proto/rollout_pause.h) means for the command publish. Apply enforces a
+ * pause. The command looks first only to warn, and to spare an upload that would be refused.
+ *
+ * pauses is the stored list, of which a credential gets the part that overlaps its prefix.
+ */
+
+/* Errors: DENIED if plan is a credential's, and changes a paused folder. */
+enum err_code publish_pauses_check(struct bytes pauses, const struct publish_plan *plan,
+                                   struct err *err) MUST_USE;
+/* Writes a line to standard error for each paused folder that plan changes. */
+void publish_pauses_warn(const struct invocation *invocation, struct bytes pauses,
+                         const struct publish_plan *plan);
+
+/* ---- mistaken patterns ---- */
+
+/* Patterns of "publish --exclude" and "--chmod" that mean something else in git, rsync or tar. */
+
+/* Refuses pattern if it is one, and returns an exit status (cmd.h). target has the words SOURCE and
+ * DIR, and DIR open. A pattern that merely matches nothing is normal. */
+int pattern_slips_check(const char *option, const char *pattern, struct invocation *target);
 
 #endif

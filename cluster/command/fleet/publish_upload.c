@@ -8,7 +8,7 @@
 #include "proto/base/rand.h"
 #include "proto/history_edit.h"
 #include "proto/pieces.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 
 #define RENEWAL_S (PUBLISH_LEASE_S / 5)
 #define INLINE_EDITS_SIZE ((size_t)PIECE_SIZE) /* up to it, edits contain files of any size */

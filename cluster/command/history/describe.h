@@ -38,4 +38,17 @@ void describe_owner(const struct meta *meta, struct buf *ret);
 /* Appends what a restore or a publish has done, as in "restored revision 12"; otherwise nothing. */
 void describe_action(const struct note *note, struct buf *ret);
 
+/* ---- the summary of a command ---- */
+
+/* One sentence about the changes of a command. It escapes nothing for a terminal. */
+
+/* Appends the sentence without its subject, the program: "modified app.conf", "deleted 2,500 files
+ * in etc/", "created 2 files, modified 1 file in app/". count is at least 1. */
+void command_summarize(const struct location *location, const struct file_change *changes,
+                       size_t count, struct buf *ret);
+/* Returns the key of the deepest file or folder that contains all changes, with the old names of
+ * renames. It borrows from changes. *ret_is_folder is false if that is the only changed file. */
+struct bytes command_common_key(const struct file_change *changes, size_t count,
+                                bool *ret_is_folder);
+
 #endif

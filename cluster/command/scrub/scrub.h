@@ -28,7 +28,7 @@ struct scrub {
     bool is_unannounced; /* that notification has failed for lack of space */
     /* What scrub_prepare has found: */
     size_t unpacked_count; /* files that keep overwritten bytes (repack.h) */
-    bool keeps_output;     /* a key keeps the output of a command (scrub_output.h) */
+    bool keeps_output;     /* a key keeps the output of a command (scrub.c) */
 };
 
 /* concordfs compact --scrub: scrubs up to when (revision_argument.h). With is_sure, it does not

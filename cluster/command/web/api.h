@@ -12,7 +12,7 @@
  *     files     path at                         a page of a folder, or a file
  *     download  path at                         the bytes of a file
  *
- * A path is a key, or as typed_path.h describes.
+ * A path is a key, or as call_jansson.c describes.
  * With "file", path is only the file of that key. A page begins after "after". Times are in "zone".
  * Content that is not world-readable is sent only for the keys of "reveal". A pin is the one that
  * its name means in the folder "pinned", or else at path.

@@ -1,13 +1,55 @@
-#include "cluster/command/web/call_jansson.h"
-
 #include <stdlib.h>
 
+#include "cluster/client/client.h"
+#include "cluster/command/arguments/mount_path.h"
+#include "cluster/command/arguments/revision_argument.h"
 #include "cluster/command/cmd.h"
-#include "cluster/command/output/terminal.h"
 #include "cluster/command/history/reader.h"
+#include "cluster/command/output/terminal.h"
+#include "cluster/command/web/call_jansson.h"
 #include "cluster/command/web/request.h"
-#include "cluster/command/web/typed_path.h"
 #include "proto/base/limits.h"
+
+/* ---- typed paths ---- */
+
+/* Finds the key that a user means by a path on the page.
+ *
+ * The text is a key if the history knows one of that name. Otherwise it may be a path as a shell on
+ * the member's host has it: absolute, below "~", or relative to the root of the member's mount.
+ */
+
+/* Returns true if key exists or may have existed. After an error it returns true as well, and
+ * leaves it to the request for that key to report the error. */
+static bool is_known(struct client *client, struct bytes key)
+{
+    struct err ignored;
+    bool has_existed = false;
+    return reader_has_existed(client, revision_argument_scope(key), true, &has_existed, &ignored) ||
+           has_existed;
+}
+
+/* Appends the key; a final '/' stays. If the history knows the text in neither way, it appends the
+ * text and returns false. Needs no quorum. */
+static bool typed_path_find_key(struct client *client, struct bytes text, struct buf *ret)
+{
+    struct buf plain = {0}, key = {0};
+    if (text.size == 0 || is_known(client, text)) {
+        buf_append(ret, text);
+        return true;
+    }
+    /* The text is no key as it is. It may have been copied with its \xHH escapes, or be a path. */
+    terminal_unescape(text, &plain);
+    buf_assign(&key, buf_bytes(&plain));
+    bool is_found =
+        (plain.size < text.size && is_known(client, buf_bytes(&key))) ||
+        (mount_path_find_key(client, buf_bytes(&plain), &key) && is_known(client, buf_bytes(&key)));
+    buf_append(ret, is_found ? buf_bytes(&key) : text);
+    buf_release(&plain);
+    buf_release(&key);
+    return is_found;
+}
+
+/* ---- calls ---- */
 
 struct bytes call_parameter(struct web_call *call, const char *name)
 {

@@ -34,7 +34,7 @@ enum err_code web_download(struct web_call *call) MUST_USE;
 
 /* A NUL follows the result. Its data is NULL if the parameter is missing. */
 struct bytes call_parameter(struct web_call *call, const char *name);
-/* Returns the key of the parameter "path" (typed_path.h). Adds "isUnknown" if it has none. */
+/* Returns the key of the parameter "path", as a user has typed it. Adds "isUnknown" if it has none. */
 struct bytes call_path(struct web_call *call);
 /* Returns fallback unless the parameter is a number from minimum to maximum. */
 int64_t call_number(struct web_call *call, const char *name, int64_t minimum, int64_t maximum,

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cluster/command/history/command_summary.h"
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/erased.h"
 #include "cluster/command/hosts/rollout_view.h"

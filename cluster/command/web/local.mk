@@ -7,8 +7,7 @@ libcluster_a_SOURCES += \
 	cluster/command/web/api.h cluster/command/web/api_jansson.c cluster/command/web/call_jansson.c cluster/command/web/call_jansson.h cluster/command/web/cluster_jansson.c \
 	cluster/command/web/cmd_web.c cluster/command/web/cmd_web.h cluster/command/web/files_jansson.c cluster/command/web/history_jansson.c cluster/command/web/page_files.h \
 	cluster/command/web/commands_jansson.c cluster/command/web/entry_jansson.c cluster/command/web/entry_jansson.h \
-	cluster/command/web/typed_path.c cluster/command/web/typed_path.h \
-	cluster/command/web/privacy.c cluster/command/web/privacy.h cluster/command/web/request.c cluster/command/web/request.h cluster/command/web/server.c cluster/command/web/server.h
+	cluster/command/web/privacy.c cluster/command/web/privacy.h cluster/command/web/request.c cluster/command/web/request.h
 nodist_libcluster_a_SOURCES = cluster/command/web/page_files.c
 CLEANFILES += cluster/command/web/page_files.c
 EXTRA_DIST += $(WEB_PAGE) cluster/command/web/README.md cluster/command/web/embed cluster/command/web/page/.eslintrc.json cluster/command/web/page/tsconfig.json \

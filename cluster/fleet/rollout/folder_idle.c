@@ -1,6 +1,6 @@
 /* Decides when the changes that wait get an attempt. */
 #include "cluster/fleet/rollout/folder_internal.h"
-#include "proto/gaps.h"
+#include "cluster/fleet/gaps.h"
 
 #define IGNORED_RECHECK_MS 30000 /* a host with a wider prefix may have enrolled */
 /* How long a plain save's removal of a file delays the attempt. A slow writer's replacement appears
@@ -8,7 +8,7 @@
 #define SAVED_REMOVAL_MS 3000
 
 /* Returns true if the waiting changes may be in the middle of replacing a file (a gap,
- * proto/gaps.h): the file was just removed, or an unfinished file has taken its place. */
+ * cluster/fleet/gaps.h): the file was just removed, or an unfinished file has taken its place. */
 static bool is_in_gap(const struct work *work, const struct extent *waiting)
 {
     struct rollout_folder *folder = work->folder;

@@ -1,7 +1,7 @@
 /* Undoes a failed attempt, if that removes nothing but the job that has failed. The undo is a
  * restore of the base. A later turn sees it in the stored keys, and records the result.
  *
- * There are two ways. If apply has recorded the edits (proto/rollout_edits.h), undo_job knows which
+ * There are two ways. If apply has recorded the edits (mvcc/store/rollout_edits.h), undo_job knows which
  * jobs made them, and whether the rollback has happened. Otherwise undo_target has only the mark
  * (changed/FOLDER), and reads the note of the first change after the target to tell the rollback
  * from somebody's edit.

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/member/backup/archive_sums.h"
+#include "cluster/member/backup/archive.h"
 #include "mvcc/index/large.h"
 #include "mvcc/index/names.h"
 #include "mvcc/index/system.h"

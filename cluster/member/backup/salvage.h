@@ -1,6 +1,6 @@
 /* Reads what is left of a damaged backup.
  *
- * Rows in a segment with the right checksum (archive_sums.h) are verified. Elsewhere, all that
+ * Rows in a segment with the right checksum (archive.h) are verified. Elsewhere, all that
  * looks like a row is used, but is doubtful. A backup that is cut off, or from version 0.4 or
  * earlier, has only doubtful rows. The keys of all rows are kept in memory. Blocking;
  * single-threaded.

@@ -28,12 +28,38 @@
 #define CLUSTER_READS_H
 
 #include "cluster/member/kv/leases.h"
-#include "cluster/member/kv/read_advice.h"
 #include "cluster/member/kv/read_grants.h"
 #include "cluster/member/kv/startup.h"
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 #include "cluster/write/apply.h"
+
+/* ---- advice on slow reads ---- */
+
+/* Names reads=lease in the status and in the log when the reads of a strict mount are slow because
+ * of distance.
+ *
+ * Many rounds in a row must be slow, so an election or a stalled process does not count. The link
+ * must also be long without its queues, so a slow disk or a saturated link does not count either.
+ * The status keeps the notice until a round is fast, or for NOTICE_NS after the last read. The log
+ * gets one line in the life of the process.
+ *
+ * Loop thread only.
+ */
+
+#define READ_ADVICE_FAR_NS (10 * NS_PER_MS)
+#define READ_ADVICE_ROUNDS 20
+
+/* Zeroed memory has seen no round. */
+struct read_advice {
+    unsigned slow_rounds; /* in a row, up to READ_ADVICE_ROUNDS */
+    bool is_logged;
+};
+
+/* Notes a ReadIndex of a strict mount, which has taken round_ns. */
+void read_advice_on_round(struct read_advice *advice, struct common *common, int64_t round_ns);
+
+/* ---- reads ---- */
 
 struct reads {
     struct common *common;

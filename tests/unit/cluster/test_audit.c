@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "cluster/audit/audit.h"
-#include "cluster/audit/audit_request.h"
 
 #define NO_SUCH_USER 3999999999U
 

@@ -1,6 +1,6 @@
 /* The output of a wait for many hosts, whose reports have any text. */
 #include "cluster/command/fleet/fleet_json.h"
-#include "cluster/command/fleet/wait_format.h"
+#include "cluster/command/fleet/wait_output.h"
 #include "cluster/command/hosts/survey.h"
 #include "tests/test.h"
 

@@ -192,7 +192,7 @@ static void rounds_that_free_nothing_become_rare(void **state)
                          0);
     }
     assert_int_equal(count, 5);
-    /* The pause begins at 5 s, and grows fourfold (disk_round.h). */
+    /* The pause begins at 5 s, and grows fourfold (retainer.h). */
     assert_memory_equal(began_s, ((int64_t[]){0, 5, 25, 105, 425}), 5 * sizeof(int64_t));
     leave(fixture, 0, 2); /* another need is met at once */
     assert_true(disk_round_step(&round, &fixture->node->shortage, &history, 500 * NS_PER_S) > 0);

@@ -3,7 +3,7 @@
 
 #include "cluster/fleet/rollout/repeats.h"
 #include "proto/job.h"
-#include "proto/rollout_edits.h"
+#include "mvcc/store/rollout_edits.h"
 #include "tests/test.h"
 
 #define NOW (1000 * REPEATS_DELAY_NS)

@@ -4,7 +4,7 @@
 #include "cluster/fleet/invitation_use.h"
 #include "cluster/fleet/lockout.h"
 #include "mvcc/home/restore.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 #include "tests/unit/fleet/service_fixture.h"
 
 #define HOUR_NS (FLEET_DAY_NS / 24)

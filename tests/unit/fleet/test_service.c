@@ -3,7 +3,7 @@
  * and fed (service_fixture.h). */
 #include "cluster/fleet/cluster_choice.h"
 #include "cluster/fleet/expiry.h"
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 #include "tests/unit/fleet/service_fixture.h"
 
 static void hosts_enrol_at_once_up_to_the_uses(void **state)

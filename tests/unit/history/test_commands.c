@@ -2,7 +2,7 @@
  * commands. The test replaces the client's requests, so that they go directly to a store. */
 #include "cluster/command/history/command_log.h"
 #include "cluster/command/history/command_rule.h"
-#include "cluster/command/history/command_summary.h"
+#include "cluster/command/history/describe.h"
 #include "cluster/command/history/merged_log.h"
 #include "mvcc/history/effect.h"
 #include "mvcc/history/runs.h"

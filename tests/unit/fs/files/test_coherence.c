@@ -493,7 +493,7 @@ static void an_unlock_saves_only_what_its_process_began_under_it(void **state)
 }
 
 /* A lock file is empty, or is locked up to its end and not by another thread of the writer
- * (fs/lock/guarded.h). expected is the content of the guarded file after the unlock. */
+ * (fs/lock/release.c). expected is the content of the guarded file after the unlock. */
 static void only_the_lock_of_a_lock_file_saves_other_files(void **state)
 {
     struct sim_mount *mount = *state;

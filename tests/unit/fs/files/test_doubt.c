@@ -144,7 +144,7 @@ static void an_invisible_writer_opens_after_the_truncation_of_another(void **sta
     struct sim_mount *mount = *state;
     kv_direct_other_put(&mount->direct, "/f", "old");
     struct sim_file first = open_as(mount, "f", O_WRONLY, 0);
-    /* The second OPEN waits only for a while for the truncation (fs/open/open_turn.h). A time in
+    /* The second OPEN waits only for a while for the truncation (fs/request/op_open.c). A time in
      * the future keeps it waiting, however slowly the test runs. */
     handle_by_id(mount->fs->handles, first.handle)->checked_ms += 3600000;
     struct sim_call *second = sim_mount_send(

@@ -1,7 +1,7 @@
 /* In which folders an open rewrite creates its file again after a rollback (fs/open/recreate.h).
  * tests/script/rollout has a real rollout. */
 #include "proto/history.h"
-#include "proto/rollout_edits.h"
+#include "mvcc/store/rollout_edits.h"
 #include "tests/unit/fs/history/fixture.h"
 
 static void set_folder_owner(struct sim_mount *mount, uid_t uid)

@@ -6,7 +6,7 @@
  *
  * A closed gap stays in the list until the limit has passed it, because the limit must not end up
  * inside it. */
-#include "proto/gaps.h"
+#include "cluster/fleet/gaps.h"
 
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"

@@ -8,8 +8,8 @@
  *
  * Pure. Decoders return false for malformed input, and borrow from it.
  */
-#ifndef PROTO_PUBLISHER_H
-#define PROTO_PUBLISHER_H
+#ifndef MVCC_HISTORY_PUBLISHER_H
+#define MVCC_HISTORY_PUBLISHER_H
 
 #include "proto/fleet_range.h"
 #include "proto/history.h"

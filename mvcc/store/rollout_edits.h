@@ -1,5 +1,5 @@
-/* The value of edits/FOLDER (rollout.h): the last edits of a folder with a policy, and their job
- * (job.h). Apply maintains the key from LEVEL_SAFEGUARDS on. So the leader knows who has edited the
+/* The value of edits/FOLDER (proto/rollout.h): the last edits of a folder with a policy, and their job
+ * (proto/job.h). Apply maintains the key from LEVEL_SAFEGUARDS on. So the leader knows who has edited the
  * folder even if a compaction has removed the notes of those revisions.
  *
  * An edit is a revision that changes the folder, unless it is a save of only keys with a lease and
@@ -7,8 +7,8 @@
  *
  * Pure. Apply uses these functions, so their results must not change without a feature level.
  */
-#ifndef PROTO_ROLLOUT_EDITS_H
-#define PROTO_ROLLOUT_EDITS_H
+#ifndef MVCC_STORE_ROLLOUT_EDITS_H
+#define MVCC_STORE_ROLLOUT_EDITS_H
 
 #include "proto/author.h"
 

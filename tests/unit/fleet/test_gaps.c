@@ -1,11 +1,11 @@
 /* Gaps are the revisions in which a file is missing or incomplete because a program is replacing
- * it. These tests feed changes to proto/gaps.h, which has to find them.
+ * it. These tests feed changes to cluster/fleet/gaps.h, which has to find them.
  *
  * They check the limit: the newest revision that lies in no gap, or NONE if nothing is held
  * back. Revisions count from 1 through all calls of play in a test. So in "=b -a ?a =a", the gap
  * of a begins at revision 2, and the limit is 1. */
 #include "proto/base/check.h"
-#include "proto/gaps.h"
+#include "cluster/fleet/gaps.h"
 #include "proto/meta.h"
 #include "tests/test.h"
 

@@ -1,4 +1,4 @@
-#include "proto/rollout_edits.h"
+#include "mvcc/store/rollout_edits.h"
 
 #include "proto/base/wire.h"
 #include "proto/job.h"

@@ -1,6 +1,6 @@
 /* The stored form of publishing credentials and of the receipts of their changes, and which keys a
  * credential covers (publisher.h). */
-#include "proto/publisher.h"
+#include "mvcc/history/publisher.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
  *
  * A file is unfinished if it was saved while its writer may still have had it open. A gap belongs
  * to one name.
- *   - It begins when an unfinished file is created or replaces a finished one (meta.h), or when a
+ *   - It begins when an unfinished file is created or replaces a finished one (proto/meta.h), or when a
  *     revision only removes or renames one nonempty file. A name that a program has created within
  *     GAP_YOUNG_MS is a lock or a temporary file, whose removal does not count. A replacement keeps
  *     the age of its name.
@@ -20,8 +20,8 @@
  *
  * Pure. Times are those of the caller's monotonic clock.
  */
-#ifndef PROTO_GAPS_H
-#define PROTO_GAPS_H
+#ifndef CLUSTER_FLEET_GAPS_H
+#define CLUSTER_FLEET_GAPS_H
 
 #include "proto/feed.h"
 
