@@ -217,14 +217,14 @@ struct watching {
 
 /* ---- answers ---- */
 
-struct head {
+struct response_head {
     int64_t id;
     kv_rev revision, compact_revision;
     bool created, canceled, fragment;
     const char *reason; /* NULL: none */
 };
 
-static void head_encode(struct stream *stream, const struct head *head, struct buf *ret)
+static void head_encode(struct stream *stream, const struct response_head *head, struct buf *ret)
 {
     reply_begin(stream->api, head->revision, ret);
     wire_put_some_u64(ret, RESPONSE_WATCH_ID, (uint64_t)head->id);
@@ -236,7 +236,7 @@ static void head_encode(struct stream *stream, const struct head *head, struct b
     wire_put_some_u64(ret, RESPONSE_FRAGMENT, head->fragment);
 }
 
-static void send(struct stream *stream, const struct head *head, struct blob *events)
+static void send(struct stream *stream, const struct response_head *head, struct blob *events)
 {
     struct buf *encoded = &stream->api->watch_streams->head;
     buf_clear(encoded);
@@ -245,7 +245,7 @@ static void send(struct stream *stream, const struct head *head, struct blob *ev
 }
 
 /* Sends a response after those to all earlier create requests. */
-static void send_in_order(struct stream *stream, const struct head *head)
+static void send_in_order(struct stream *stream, const struct response_head *head)
 {
     enum { HELD_RESPONSE = 1 };
     struct buf response = {0};
@@ -271,14 +271,15 @@ static void send_held(struct watching *watching)
 }
 
 /* etcd refuses a create request with a response that is both "created" and "canceled". */
-static struct head refusal_head(const char *reason)
+static struct response_head refusal_head(const char *reason)
 {
-    return (struct head){.id = NO_WATCH, .created = true, .canceled = true, .reason = reason};
+    return (struct response_head){
+        .id = NO_WATCH, .created = true, .canceled = true, .reason = reason};
 }
 
 static void refuse(struct stream *stream, const char *reason)
 {
-    struct head head = refusal_head(reason);
+    struct response_head head = refusal_head(reason);
     send_in_order(stream, &head);
 }
 
@@ -313,7 +314,7 @@ static bool progress_send(struct stream *stream)
         is_stale |= stream->lowest < watching->position;
     }
     if (!is_early && !is_stale)
-        send(stream, &(struct head){.id = NO_WATCH, .revision = stream->lowest}, NULL);
+        send(stream, &(struct response_head){.id = NO_WATCH, .revision = stream->lowest}, NULL);
     return !is_stale;
 }
 
@@ -369,7 +370,7 @@ static void on_progress(struct kv_watch *watch, kv_rev revision)
         return;
     struct api *api = stream->api;
     if (watching->is_due && !is_before_start(watching, revision) && revision >= watching->position)
-        send(stream, &(struct head){.id = watching->id, .revision = revision}, NULL);
+        send(stream, &(struct response_head){.id = watching->id, .revision = revision}, NULL);
     watching->is_due = false;
     if (watching->is_asked) {
         watching->is_asked = false;
@@ -394,7 +395,8 @@ static void on_created(struct kv_watch *watch, kv_rev revision)
         return;
     if (!watch->start_revision)
         watching->position = revision;
-    send(stream, &(struct head){.id = watching->id, .revision = revision, .created = true}, NULL);
+    send(stream, &(struct response_head){.id = watching->id, .revision = revision, .created = true},
+         NULL);
     send_held(watching);
     if (watching->is_closing)
         kv_unwatch(stream->api->kv, watch);
@@ -403,7 +405,7 @@ static void on_created(struct kv_watch *watch, kv_rev revision)
 
 /* Sends events as several responses, each below REQUEST_SIZE_MAX unless a single event is larger.
  * All but the last are marked as fragments. */
-static void send_fragments(struct stream *stream, struct head *head,
+static void send_fragments(struct stream *stream, struct response_head *head,
                            const struct kv_event *const *events, size_t count)
 {
     for (size_t begin = 0, end; begin < count; begin = end) {
@@ -429,7 +431,7 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
     struct stream *stream = watching->stream;
     if (!stream || watching->is_closing)
         return;
-    struct head head = {.id = watching->id, .revision = revision};
+    struct response_head head = {.id = watching->id, .revision = revision};
     struct arena arena = {0};
     if (!rpc_is_trusted(stream->call))
         events = events_above(events, count, reply_floor(stream->api), &arena);
@@ -465,7 +467,8 @@ static void leave(struct watching *watching)
 static void cancel(struct watching *watching, const char *reason)
 {
     struct stream *stream = watching->stream;
-    send_in_order(stream, &(struct head){.id = watching->id, .canceled = true, .reason = reason});
+    send_in_order(stream,
+                  &(struct response_head){.id = watching->id, .canceled = true, .reason = reason});
     leave(watching);
     if (watching->is_created)
         kv_unwatch(stream->api->kv, &watching->watch);
@@ -492,15 +495,15 @@ static void denial_write(enum auth_refusal refusal, char ret[DENIAL_SIZE])
 static void end_send(struct watching *watching, enum err_code code, kv_rev compact_revision)
 {
     struct stream *stream = watching->stream;
-    struct head head = refusal_head(watching->watch.err.text);
+    struct response_head head = refusal_head(watching->watch.err.text);
     if (code == ERR_CLOSING) {
         reply_fail(stream->call, code, NULL);
         return;
     }
     if (code == ERR_COMPACTED) {
         if (!watching->is_created)
-            send(stream, &(struct head){.id = watching->id, .created = true}, NULL);
-        head = (struct head){
+            send(stream, &(struct response_head){.id = watching->id, .created = true}, NULL);
+        head = (struct response_head){
             .id = watching->id, .canceled = true, .compact_revision = compact_revision};
     } else if (code == ERR_CORRUPT && watching->is_created) {
         head.id = watching->id;
@@ -655,9 +658,9 @@ static void create(struct stream *stream, struct watch_request *request)
     /* The store may still have revisions that clients have compacted, so the kv would not refuse
      * them. Only trusted clients may watch those. */
     if (watch->start_revision < floor) {
-        send_in_order(stream, &(struct head){.id = request->id, .created = true});
-        send_in_order(
-            stream, &(struct head){.id = request->id, .canceled = true, .compact_revision = floor});
+        send_in_order(stream, &(struct response_head){.id = request->id, .created = true});
+        send_in_order(stream, &(struct response_head){
+                                  .id = request->id, .canceled = true, .compact_revision = floor});
     } else if (watch_quota_charge(stream->call, watch->key.size + watch->range_end.size, &charge)) {
         struct watching *watching = watching_new(request);
         watching->charge = charge;

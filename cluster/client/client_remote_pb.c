@@ -67,13 +67,13 @@ static enum err_code ask_keys(struct client *client, const struct socket_request
 /* ---- members ---- */
 
 /* A server's status and its list of members, in the client's arena. */
-struct view {
+struct cluster_view {
     const Api__StatusResponse *status;
     const Api__MemberListResponse *list;
     Kv__ResponseHeader header; /* of the status */
 };
 
-static enum err_code get_view(struct client *client, struct view *ret, struct err *err)
+static enum err_code get_view(struct client *client, struct cluster_view *ret, struct err *err)
 {
     ret->status = remote_call(client->remote, MAINTENANCE "Status", NULL, REMOTE_REPEATED,
                               &api__status_response__descriptor, &client->arena, err);
@@ -94,7 +94,7 @@ static struct bytes address_of(const Api__Member *member)
     return bytes_of_text(at ? at + 3 : url);
 }
 
-static void write_members(const struct status_writer *to, const struct view *view,
+static void write_members(const struct status_writer *to, const struct cluster_view *view,
                           const char *prefix)
 {
     for (size_t i = 0; i < view->list->n_members; i++) {
@@ -164,7 +164,7 @@ static enum err_code change_member(struct client *client, enum socket_member_act
 
 /* Appends the id of the member to ret. */
 static enum err_code change(struct client *client, const struct socket_member *member,
-                            const struct view *view, struct buf *ret, struct err *err)
+                            const struct cluster_view *view, struct buf *ret, struct err *err)
 {
     if (member->action > SOCKET_MEMBER_TRANSFER)
         return err_set(
@@ -188,7 +188,7 @@ static enum err_code change(struct client *client, const struct socket_member *m
 
 /* The lines of a member's own status that etcd's API knows. */
 static void write_status(const struct status_writer *to, const char *endpoint,
-                         const struct view *view)
+                         const struct cluster_view *view)
 {
     const Api__StatusResponse *status = view->status;
     status_write_text(to, STATUS_ENDPOINT, endpoint);
@@ -214,7 +214,7 @@ static void write_status(const struct status_writer *to, const char *endpoint,
 static enum err_code ask_cluster(struct client *client, const struct socket_request *request,
                                  struct socket_response *ret, struct err *err)
 {
-    struct view view = {0};
+    struct cluster_view view = {0};
     struct buf text = {0};
     enum err_code code = get_view(client, &view, err);
     if (!view.list)

@@ -19,11 +19,11 @@
 
 #define EXPIRY_INTERVAL_MS (INT64_C(3600) * 1000)
 
-struct expiry {
+struct fleet_expiry {
     /* filled in by the caller; all else is zeroed */
     struct kv *kv;
-    bool (*is_connected)(struct expiry *expiry, const struct member_key *id);
-    void (*finished)(struct expiry *expiry);
+    bool (*is_connected)(struct fleet_expiry *expiry, const struct member_key *id);
+    void (*finished)(struct fleet_expiry *expiry);
 
     /* private */
     struct kv_request request;
@@ -35,10 +35,10 @@ struct expiry {
 
 /* Begins a sweep, unless one runs. now is this host's wall clock. The cluster's clock must
  * agree, so that one wrong clock deletes nothing. */
-void expiry_sweep(struct expiry *expiry, kv_time now, const struct kv_status *status);
-void expiry_stop(struct expiry *expiry);
+void expiry_sweep(struct fleet_expiry *expiry, kv_time now, const struct kv_status *status);
+void expiry_stop(struct fleet_expiry *expiry);
 /* It holds no memory then. */
-bool expiry_is_idle(const struct expiry *expiry);
+bool expiry_is_idle(const struct fleet_expiry *expiry);
 
 /* Returns the time from which a host counts as absent in a cluster at revision. Its record was last
  * changed at the revision written, at written_time. */

@@ -23,7 +23,7 @@ enum gap_state {
     GAP_CLOSED,
 };
 
-struct gap {
+struct open_gap {
     struct list link;
     struct name *name; /* NULL if it is closed */
     enum gap_state state;
@@ -35,7 +35,7 @@ struct gap {
 struct name {
     struct hash_link by_key;
     struct list link;
-    struct gap *gap; /* or NULL */
+    struct open_gap *gap; /* or NULL */
     enum gaps_file file;
     bool is_unfinished;
     int64_t changed_ms, young_until_ms;
@@ -71,12 +71,12 @@ static void begin_gap(struct gaps *gaps, struct name *name, enum gap_state state
 {
     CHECK(!name->gap);
     name->gap = mem_xalloc(sizeof *name->gap);
-    *name->gap = (struct gap){
+    *name->gap = (struct open_gap){
         .name = name, .state = state, .begin = gaps->revision, .began_ms = name->changed_ms};
     list_push_back(&gaps->all, &name->gap->link);
 }
 
-static void close_gap(struct gap *gap, kv_rev end)
+static void close_gap(struct open_gap *gap, kv_rev end)
 {
     CHECK(gap->name && gap->name->gap == gap);
     gap->name->gap = NULL;
@@ -85,7 +85,7 @@ static void close_gap(struct gap *gap, kv_rev end)
     gap->end = end;
 }
 
-static void drop_gap(struct gap *gap)
+static void drop_gap(struct open_gap *gap)
 {
     if (gap->name)
         gap->name->gap = NULL;
@@ -93,7 +93,7 @@ static void drop_gap(struct gap *gap)
     free(gap);
 }
 
-static int64_t deadline_of(const struct gap *gap)
+static int64_t deadline_of(const struct open_gap *gap)
 {
     if (gap->state == GAP_SETTLING)
         return gap->finished_ms + GAP_ATTRIBUTES_MS;
@@ -167,7 +167,7 @@ static void on_removed(struct gaps *gaps, struct name *name)
 
 /* Ends the gap of a file that is finished. A new file, or one that was rewritten in place, needs no
  * more. A replacement stays in its gap for a moment, because its attributes may follow. */
-static void on_finished(struct gaps *gaps, struct gap *gap)
+static void on_finished(struct gaps *gaps, struct open_gap *gap)
 {
     if (gap->state == GAP_NEW || gap->state == GAP_REWRITTEN) {
         close_gap(gap, gaps->revision);
@@ -309,7 +309,7 @@ void gaps_take(struct gaps *gaps, const struct feed_item *item, int64_t now_ms)
 static void expire(struct gaps *gaps, int64_t now_ms)
 {
     LIST_FOR_EACH_SAFE(link, &gaps->all) {
-        struct gap *gap = container_of(link, struct gap, link);
+        struct open_gap *gap = container_of(link, struct open_gap, link);
         if (gap->state == GAP_SETTLING && now_ms >= deadline_of(gap))
             close_gap(gap, gap->end);
         else if (now_ms >= deadline_of(gap))
@@ -324,7 +324,7 @@ static kv_rev find_limit(const struct gaps *gaps)
 {
     kv_rev limit = GAPS_NO_LIMIT;
     for (struct list *link = gaps->all.previous; link != &gaps->all; link = link->previous) {
-        const struct gap *gap = container_of(link, struct gap, link);
+        const struct open_gap *gap = container_of(link, struct open_gap, link);
         if (gap->state != GAP_CLOSED || gap->end > limit || gap->end == gaps->revision)
             limit = gap->begin - 1;
     }
@@ -341,7 +341,7 @@ struct gaps_bounds gaps_get_bounds(struct gaps *gaps, int64_t now_ms)
     bounds->due_ms = INT64_MAX;
     /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): drop_gap has unlinked what it has freed */
     LIST_FOR_EACH_SAFE(link, &gaps->all) {
-        struct gap *gap = container_of(link, struct gap, link);
+        struct open_gap *gap = container_of(link, struct open_gap, link);
         if (gap->begin <= bounds->limit) {
             bounds->last_end = gap->end > bounds->last_end ? gap->end : bounds->last_end;
             drop_gap(gap);
@@ -357,7 +357,7 @@ struct gaps_bounds gaps_get_bounds(struct gaps *gaps, int64_t now_ms)
 void gaps_forget(struct gaps *gaps)
 {
     LIST_FOR_EACH_SAFE(link, &gaps->all)
-        drop_gap(container_of(link, struct gap, link));
+        drop_gap(container_of(link, struct open_gap, link));
     gaps->bounds = (struct gaps_bounds){.limit = GAPS_NO_LIMIT, .due_ms = INT64_MAX};
 }
 

@@ -42,7 +42,7 @@ struct exchange {
     struct socket_response response;
 };
 
-struct session {
+struct publish_session {
     struct publish_service *service;
     struct rpc_call *call; /* NULL: it is gone */
     struct list link;
@@ -55,7 +55,7 @@ struct session {
     kv_rev hosts_revision;
     struct exchange exchange;
     struct kv_request *in_flight;
-    void (*next)(struct session *session, enum err_code code);
+    void (*next)(struct publish_session *session, enum err_code code);
 };
 
 struct publish_service {
@@ -83,7 +83,7 @@ static void exchange_clear(struct exchange *exchange)
     memset(exchange, 0, sizeof *exchange);
 }
 
-static void free_if_gone(struct session *session)
+static void free_if_gone(struct publish_session *session)
 {
     if (session->call || session->in_flight)
         return;
@@ -94,7 +94,7 @@ static void free_if_gone(struct session *session)
     free(session);
 }
 
-static void session_end(struct session *session, enum grpc_status status, const char *why)
+static void session_end(struct publish_session *session, enum grpc_status status, const char *why)
 {
     if (session->state == SESSION_ENDED)
         return;
@@ -105,7 +105,8 @@ static void session_end(struct session *session, enum grpc_status status, const 
         rpc_hang_up(session->call, status, why);
 }
 
-static void session_refuse(struct session *session, enum grpc_status status, const char *why)
+static void session_refuse(struct publish_session *session, enum grpc_status status,
+                           const char *why)
 {
     const struct host_service_options *options = session->service->options;
     char *line = mem_xformat("publisher at %s: %s", rpc_peer(session->call), why);
@@ -114,7 +115,7 @@ static void session_refuse(struct session *session, enum grpc_status status, con
     session_end(session, status, why);
 }
 
-static void send_and_rest(struct session *session, struct bytes message)
+static void send_and_rest(struct publish_session *session, struct bytes message)
 {
     rpc_send(session->call, message, NULL);
     exchange_clear(&session->exchange);
@@ -122,7 +123,7 @@ static void send_and_rest(struct session *session, struct bytes message)
     session->active_ms = now_ms(session->service);
 }
 
-static void respond(struct session *session)
+static void respond(struct publish_session *session)
 {
     struct socket_response *response = &session->exchange.response;
     struct kv_status status;
@@ -145,7 +146,7 @@ static void respond(struct session *session)
 
 /* ---- kv requests ---- */
 
-static void end_as_unavailable(struct session *session, const struct err *err)
+static void end_as_unavailable(struct publish_session *session, const struct err *err)
 {
     session_end(session, GRPC_UNAVAILABLE,
                 host_service_failure_text(session->service->options->kv, err));
@@ -153,7 +154,7 @@ static void end_as_unavailable(struct session *session, const struct err *err)
 
 /* Continues the session after a success, or after an error that every member would give
  * (ERR_KIND_RESULT). Any other error ends the call, since another member may do better. */
-static void on_done(struct session *session, enum err_code code)
+static void on_done(struct publish_session *session, enum err_code code)
 {
     struct publish_service *service = session->service;
     struct err *err = &session->in_flight->err;
@@ -172,21 +173,21 @@ static void on_done(struct session *session, enum err_code code)
 
 static void on_subject_done(struct kv_request *request, enum err_code code)
 {
-    on_done(container_of(request, struct session, exchange.guard.subject), code);
+    on_done(container_of(request, struct publish_session, exchange.guard.subject), code);
 }
 
 static void on_main_done(struct kv_request *request, enum err_code code)
 {
-    on_done(container_of(request, struct session, exchange.guard.main), code);
+    on_done(container_of(request, struct publish_session, exchange.guard.main), code);
 }
 
 static void on_record_done(struct kv_request *request, enum err_code code)
 {
-    on_done(container_of(request, struct session, exchange.record), code);
+    on_done(container_of(request, struct publish_session, exchange.record), code);
 }
 
-static void submit(struct session *session, struct kv_request *request,
-                   void (*next)(struct session *session, enum err_code code))
+static void submit(struct publish_session *session, struct kv_request *request,
+                   void (*next)(struct publish_session *session, enum err_code code))
 {
     CHECK(session->state == SESSION_BUSY && !session->in_flight);
     session->in_flight = request;
@@ -197,7 +198,7 @@ static void submit(struct session *session, struct kv_request *request,
     kv_submit(session->service->options->kv, request);
 }
 
-static struct kv_request *prepare_record(struct session *session, const char *prefix)
+static struct kv_request *prepare_record(struct publish_session *session, const char *prefix)
 {
     struct exchange *exchange = &session->exchange;
     kv_request_release(&exchange->record);
@@ -209,14 +210,14 @@ static struct kv_request *prepare_record(struct session *session, const char *pr
     return &exchange->record;
 }
 
-static void read_record(struct session *session, const char *prefix,
-                        void (*next)(struct session *session, enum err_code code))
+static void read_record(struct publish_session *session, const char *prefix,
+                        void (*next)(struct publish_session *session, enum err_code code))
 {
     submit(session, prepare_record(session, prefix), next);
 }
 
 /* Returns false after ending the session if the read has failed. */
-static bool take_record(struct session *session, enum err_code code, struct bytes *ret)
+static bool take_record(struct publish_session *session, enum err_code code, struct bytes *ret)
 {
     const struct kv_request *record = &session->exchange.record;
     if (code)
@@ -228,7 +229,8 @@ static bool take_record(struct session *session, enum err_code code, struct byte
 /* ---- the credential ---- */
 
 /* Returns false after ending the session if the credential that was read is not valid. */
-static bool take_credential(struct session *session, enum err_code code, struct publisher *ret)
+static bool take_credential(struct publish_session *session, enum err_code code,
+                            struct publisher *ret)
 {
     struct bytes stored;
     struct err err;
@@ -242,17 +244,17 @@ static bool take_credential(struct session *session, enum err_code code, struct 
     return !code;
 }
 
-static size_t count_calls(const struct session *session)
+static size_t count_calls(const struct publish_session *session)
 {
     size_t count = 0;
     LIST_FOR_EACH(link, &session->service->sessions) {
-        const struct session *other = container_of(link, struct session, link);
+        const struct publish_session *other = container_of(link, struct publish_session, link);
         count += memcmp(other->publisher.hash, session->hash, sizeof session->hash) == 0;
     }
     return count;
 }
 
-static void on_authenticated(struct session *session, enum err_code code)
+static void on_authenticated(struct publish_session *session, enum err_code code)
 {
     struct publisher publisher;
     if (!take_credential(session, code, &publisher))
@@ -270,7 +272,7 @@ static void on_authenticated(struct session *session, enum err_code code)
 
 /* The rank of this cluster is too high for the publisher, unless its credential was made after the
  * restore (cluster_choice.h). */
-static void on_issuer_read(struct session *session, enum err_code code)
+static void on_issuer_read(struct publish_session *session, enum err_code code)
 {
     const struct exchange *exchange = &session->exchange;
     if (!code && cluster_is_issuer(&exchange->record, exchange->request.rank_max))
@@ -281,19 +283,19 @@ static void on_issuer_read(struct session *session, enum err_code code)
 
 /* ---- reads ---- */
 
-static void on_confirmed(struct session *session, enum err_code code)
+static void on_confirmed(struct publish_session *session, enum err_code code)
 {
     if (take_credential(session, code, &(struct publisher){0}))
         respond(session);
 }
 
 /* Reads the credential again, and sends the response only if it is still valid. */
-static void confirm(struct session *session)
+static void confirm(struct publish_session *session)
 {
     read_record(session, PUBLISHER_PREFIX, on_confirmed);
 }
 
-static void filter_reports(struct session *session)
+static void filter_reports(struct publish_session *session)
 {
     struct exchange *exchange = &session->exchange;
     struct buf shown = {0};
@@ -307,7 +309,7 @@ static void filter_reports(struct session *session)
     exchange->response.status = buf_bytes(&shown);
 }
 
-static void take_result(struct session *session, enum err_code code)
+static void take_result(struct publish_session *session, enum err_code code)
 {
     struct exchange *exchange = &session->exchange;
     if (code)
@@ -318,14 +320,14 @@ static void take_result(struct session *session, enum err_code code)
         publish_guard_filter(&exchange->guard, &exchange->response);
 }
 
-static void on_read(struct session *session, enum err_code code)
+static void on_read(struct publish_session *session, enum err_code code)
 {
     take_result(session, code);
     confirm(session);
 }
 
 /* A file that is gone has no locks. */
-static void on_subject_read(struct session *session, enum err_code code)
+static void on_subject_read(struct publish_session *session, enum err_code code)
 {
     struct publish_guard *guard = &session->exchange.guard;
     struct err *err = &session->exchange.response.err;
@@ -340,7 +342,7 @@ static void on_subject_read(struct session *session, enum err_code code)
 }
 
 /* The records are read after the reports, so they have every host that has reported. */
-static void read_reports(struct session *session)
+static void read_reports(struct publish_session *session)
 {
     struct exchange *exchange = &session->exchange;
     char *rest;
@@ -351,7 +353,7 @@ static void read_reports(struct session *session)
     submit(session, &exchange->guard.main, on_read);
 }
 
-static void read_status(struct session *session)
+static void read_status(struct publish_session *session)
 {
     struct kv_status status;
     kv_status_get(session->service->options->kv, &status);
@@ -363,7 +365,7 @@ static void read_status(struct session *session)
 
 /* EXISTS counts as a success for a retry. The ids of leases and chunks are random, so what exists
  * comes from the earlier attempt. Apply checks whose it is. */
-static void on_staged(struct session *session, enum err_code code)
+static void on_staged(struct publish_session *session, enum err_code code)
 {
     if (code != ERR_EXISTS || !session->exchange.request.is_retry)
         take_result(session, code);
@@ -380,7 +382,7 @@ static bool take_receipt(struct exchange *exchange, struct bytes receipts)
     return revision != 0;
 }
 
-static void on_receipts_read_after(struct session *session, enum err_code code)
+static void on_receipts_read_after(struct publish_session *session, enum err_code code)
 {
     struct bytes receipts;
     if (!take_record(session, code, &receipts))
@@ -391,7 +393,7 @@ static void on_receipts_read_after(struct session *session, enum err_code code)
 
 /* A change without a new revision may be a repeat that apply has ignored. The receipts then have
  * the revision of the first attempt. */
-static void on_changed(struct session *session, enum err_code code)
+static void on_changed(struct publish_session *session, enum err_code code)
 {
     take_result(session, code);
     if (code || session->exchange.response.result.txn.succeeded)
@@ -402,7 +404,7 @@ static void on_changed(struct session *session, enum err_code code)
 
 /* A retry is submitted only if no earlier attempt has succeeded. Only the last
  * PUBLISHER_RECEIPTS_MAX receipts are kept, so after many other changes that is unknown. */
-static void on_receipts_read_before(struct session *session, enum err_code code)
+static void on_receipts_read_before(struct publish_session *session, enum err_code code)
 {
     struct exchange *exchange = &session->exchange;
     struct bytes receipts;
@@ -421,7 +423,7 @@ static void on_receipts_read_before(struct session *session, enum err_code code)
 
 /* ---- the call ---- */
 
-static void serve(struct session *session)
+static void serve(struct publish_session *session)
 {
     struct exchange *exchange = &session->exchange;
     struct publish_guard *guard = &exchange->guard;
@@ -449,7 +451,7 @@ static void serve(struct session *session)
 
 /* A survey needs no quorum and no valid credential: a cluster that would refuse the publisher must
  * still keep it from the one that was replaced. */
-static void take_hello(struct session *session, const struct publish_request *hello)
+static void take_hello(struct publish_session *session, const struct publish_request *hello)
 {
     const struct registry *registry = session->service->registry;
     key_hash(bytes_of(hello->secret, sizeof hello->secret), session->hash);
@@ -475,7 +477,7 @@ static void take_hello(struct session *session, const struct publish_request *he
 
 static void on_message(struct rpc_call *call, struct bytes message)
 {
-    struct session *session = *rpc_user(call);
+    struct publish_session *session = *rpc_user(call);
     struct exchange *exchange = &session->exchange;
     struct publish_request *request = &exchange->request;
     if (session->state == SESSION_ENDED)
@@ -501,7 +503,7 @@ static void on_half_closed(struct rpc_call *call)
 
 static void on_call_ended(struct rpc_call *call)
 {
-    struct session *session = *rpc_user(call);
+    struct publish_session *session = *rpc_user(call);
     session->call = NULL;
     session_end(session, GRPC_OK, NULL);
     free_if_gone(session);
@@ -518,7 +520,7 @@ struct rpc_method publish_service_method(void (*begin)(struct rpc_call *call))
 
 void publish_service_begin(struct publish_service *service, struct rpc_call *call)
 {
-    struct session *session = *rpc_user(call) = mem_xzalloc(sizeof *session);
+    struct publish_session *session = *rpc_user(call) = mem_xzalloc(sizeof *session);
     session->service = service;
     session->call = call;
     session->active_ms = now_ms(service);
@@ -542,7 +544,7 @@ struct publish_service *publish_service_new(const struct host_service_options *o
 void publish_service_tick(struct publish_service *service)
 {
     LIST_FOR_EACH(link, &service->sessions) {
-        struct session *session = container_of(link, struct session, link);
+        struct publish_session *session = container_of(link, struct publish_session, link);
         if (session->state != SESSION_BUSY && now_ms(service) - session->active_ms > IDLE_MAX_MS)
             session_end(session, GRPC_DEADLINE_EXCEEDED, "no request has arrived");
     }
@@ -552,7 +554,7 @@ void publish_service_stop(struct publish_service *service)
 {
     service->is_stopping = true;
     LIST_FOR_EACH(link, &service->sessions)
-        session_end(container_of(link, struct session, link), GRPC_UNAVAILABLE,
+        session_end(container_of(link, struct publish_session, link), GRPC_UNAVAILABLE,
                     err_text(ERR_CLOSING));
 }
 

@@ -124,7 +124,7 @@ static enum err_code read_page(struct import *import, struct kv_range range, boo
 static enum err_code for_each_page(struct import *import, const char *what, page_handler *handle,
                                    struct err *err)
 {
-    struct pager pager;
+    struct range_pager pager;
     enum err_code code = ERR_OK;
     uint64_t done = 0;
     for (pager_init(&pager); !code && !pager.is_done;) {

@@ -8,27 +8,27 @@
 #define BYTES_WANTED (4LL * MIB)
 #define COUNT_WANTED 4096
 
-void pager_init_below(struct pager *pager, struct bytes prefix)
+void pager_init_below(struct range_pager *pager, struct bytes prefix)
 {
-    *pager = (struct pager){.root_size = prefix.size, .limit = KEYS_FIRST, .step = 1};
+    *pager = (struct range_pager){.root_size = prefix.size, .limit = KEYS_FIRST, .step = 1};
     buf_assign(&pager->prefix, prefix);
     buf_assign(&pager->from, prefix.size ? prefix : SOURCE_ALL);
     kv_prefix_end(&pager->end, prefix);
 }
 
-void pager_init(struct pager *pager)
+void pager_init(struct range_pager *pager)
 {
     pager_init_below(pager, BYTES_EMPTY);
 }
 
-void pager_release(struct pager *pager)
+void pager_release(struct range_pager *pager)
 {
     buf_release(&pager->from);
     buf_release(&pager->end);
     buf_release(&pager->prefix);
 }
 
-struct kv_range pager_range(const struct pager *pager)
+struct kv_range pager_range(const struct range_pager *pager)
 {
     return (struct kv_range){
         .key = buf_bytes(&pager->from), .range_end = buf_bytes(&pager->end), .limit = pager->limit};
@@ -36,7 +36,7 @@ struct kv_range pager_range(const struct pager *pager)
 
 /* Sets the limit to the number of keys like those of page that fit BYTES_WANTED. It at most
  * doubles. */
-static void adjust_limit(struct pager *pager, const struct source_page *page)
+static void adjust_limit(struct range_pager *pager, const struct source_page *page)
 {
     int64_t fitting = BYTES_WANTED * (int64_t)page->range.count / (int64_t)(page->size + 1);
     int64_t most = 2 * pager->limit < KEYS_MAX ? 2 * pager->limit : KEYS_MAX;
@@ -45,7 +45,7 @@ static void adjust_limit(struct pager *pager, const struct source_page *page)
 
 /* Ends the next range with the common prefix of first and last, if that is longer than the
  * present one. */
-static void narrow(struct pager *pager, struct bytes first, struct bytes last)
+static void narrow(struct range_pager *pager, struct bytes first, struct bytes last)
 {
     size_t common = 0;
     while (common < first.size && common < last.size && first.data[common] == last.data[common])
@@ -58,7 +58,7 @@ static void narrow(struct pager *pager, struct bytes first, struct bytes last)
 
 /* Continues behind a range that is used up, with a shorter prefix. Long prefixes lead through
  * many empty ranges, so the step doubles with each. */
-static void widen(struct pager *pager)
+static void widen(struct range_pager *pager)
 {
     struct buf last = {0};
     kv_prefix_end(&last, bytes_of(pager->prefix.data, pager->root_size));
@@ -75,13 +75,13 @@ static void widen(struct pager *pager)
     pager->step *= 2;
 }
 
-bool pager_accepts(const struct pager *pager, const struct kv_range_result *range)
+bool pager_accepts(const struct range_pager *pager, const struct kv_range_result *range)
 {
     return !range->more || (range->count && bytes_compare(range->items[range->count - 1].key,
                                                           buf_bytes(&pager->from)) >= 0);
 }
 
-void pager_advance(struct pager *pager, const struct source_page *page)
+void pager_advance(struct range_pager *pager, const struct source_page *page)
 {
     const struct kv_range_result *range = &page->range;
     CHECK(pager_accepts(pager, range));

@@ -11,7 +11,7 @@
 
 #include "cluster/import/source.h"
 
-struct pager {
+struct range_pager {
     bool is_done;
     struct buf from, end; /* of the next page */
     struct buf prefix;    /* what end is the end of */
@@ -20,15 +20,15 @@ struct pager {
     int64_t limit;
 };
 
-void pager_init(struct pager *pager);
+void pager_init(struct range_pager *pager);
 /* Reads only the keys that begin with prefix. */
-void pager_init_below(struct pager *pager, struct bytes prefix);
-void pager_release(struct pager *pager);
+void pager_init_below(struct range_pager *pager, struct bytes prefix);
+void pager_release(struct range_pager *pager);
 /* Returns the next range, which borrows from pager until pager_advance. */
-struct kv_range pager_range(const struct pager *pager);
+struct kv_range pager_range(const struct range_pager *pager);
 /* Returns false if range, the response to it, announces more keys but would not advance pager. */
-bool pager_accepts(const struct pager *pager, const struct kv_range_result *range);
+bool pager_accepts(const struct range_pager *pager, const struct kv_range_result *range);
 /* Moves behind page, a response that pager accepts. */
-void pager_advance(struct pager *pager, const struct source_page *page);
+void pager_advance(struct range_pager *pager, const struct source_page *page);
 
 #endif

@@ -202,7 +202,7 @@ struct etcd_feeder;
 typedef void page_handler(struct etcd_feeder *etcd, const struct etcd_page *page);
 
 /* A read of the copy. It may outlive the connection and the feeder: then etcd is NULL. */
-struct comparison {
+struct prefix_comparison {
     struct kv_request request;
     struct etcd_feeder *etcd;
     struct buf key, end;
@@ -210,13 +210,13 @@ struct comparison {
 };
 
 /* The state of one connection. */
-struct session {
+struct etcd_session {
     bool has_reliable_progress, is_watching, is_paused;
     page_handler *on_page; /* of the range that is requested; NULL: none is */
     size_t page_size;
     struct feed_position position;
-    struct pager pager;
-    struct comparison *comparison;
+    struct range_pager pager;
+    struct prefix_comparison *comparison;
 
     kv_rev newest;    /* at the start */
     kv_rev delivered; /* the mirror was given everything up to here */
@@ -243,7 +243,7 @@ struct etcd_feeder {
     struct etcd_rollback rollback;
     bool needs_seed;   /* the copy has missed events */
     int restart_count; /* because of compactions, since the last PROGRESS */
-    struct session session;
+    struct etcd_session session;
 };
 
 static struct etcd_feeder *of_link(void *link)
@@ -336,7 +336,7 @@ static void check(struct etcd_feeder *etcd)
 /* Returns false if the watch has not reached the target. */
 static bool try_report(struct etcd_feeder *etcd)
 {
-    struct session *session = &etcd->session;
+    struct etcd_session *session = &etcd->session;
     if (session->open || session->delivered < session->target)
         return false;
     etcd_items_add(&etcd->items,
@@ -359,7 +359,7 @@ static bool try_report(struct etcd_feeder *etcd)
  * is missing. Otherwise the watch brings the events, or bridge tries again. */
 static void on_proof(struct etcd_feeder *etcd, const struct etcd_page *page)
 {
-    struct session *session = &etcd->session;
+    struct etcd_session *session = &etcd->session;
     if (!session->target || session->open || session->counted != session->delivered ||
         page->range.count || page->range.total != session->count)
         return;
@@ -385,7 +385,7 @@ static void on_counted(struct etcd_feeder *etcd, const struct etcd_page *page)
 
 static void prove(struct etcd_feeder *etcd)
 {
-    struct session *session = &etcd->session;
+    struct etcd_session *session = &etcd->session;
     struct kv_range range = prefix_at(etcd, session->delivered);
     if (session->counted == session->delivered) {
         request_proof(etcd);
@@ -410,7 +410,7 @@ static void request_progress(struct etcd_feeder *etcd)
  * watch that was only catching up responds again later. */
 static void bridge(struct etcd_feeder *etcd)
 {
-    struct session *session = &etcd->session;
+    struct etcd_session *session = &etcd->session;
     bool needs_proof =
         !session->has_reliable_progress || session->progress_requests == PROGRESS_REQUESTS_MAX;
     grpc_link_set_alarm(etcd->link.grpc, BRIDGE_AGAIN_MS);
@@ -436,7 +436,7 @@ static void on_checked(struct etcd_feeder *etcd, const struct etcd_page *page)
 static void on_alarm(void *context)
 {
     struct etcd_feeder *etcd = of_link(context);
-    struct session *session = &etcd->session;
+    struct etcd_session *session = &etcd->session;
     if (session->on_page || session->is_paused)
         grpc_link_set_alarm(etcd->link.grpc, QUIET_MS);
     else if (!session->is_watching)
@@ -471,7 +471,7 @@ static void end_revision(struct etcd_feeder *etcd)
 /* Returns false if the event is out of order. */
 static bool take_event(struct etcd_feeder *etcd, const struct kv_event *event)
 {
-    struct session *session = &etcd->session;
+    struct etcd_session *session = &etcd->session;
     kv_rev revision = event->item.mod_revision;
     if (revision <= session->proved)
         return true;
@@ -488,7 +488,7 @@ static bool take_event(struct etcd_feeder *etcd, const struct kv_event *event)
 
 static void take_events(struct etcd_feeder *etcd, const struct etcd_watch_response *response)
 {
-    struct session *session = &etcd->session;
+    struct etcd_session *session = &etcd->session;
     for (size_t i = 0; i < response->count; i++) {
         if (!take_event(etcd, &response->events[i])) {
             etcd->needs_seed = true;
@@ -559,7 +559,7 @@ static void request_first_page(struct etcd_feeder *etcd, kv_rev revision, page_h
     request_page(etcd, on_page);
 }
 
-static void pass_page(struct session *session, const struct etcd_page *page)
+static void pass_page(struct etcd_session *session, const struct etcd_page *page)
 {
     pager_advance(&session->pager,
                   &(struct source_page){.range = page->range, .size = session->page_size});
@@ -587,7 +587,7 @@ static void start_seed(struct etcd_feeder *etcd)
 
 static void on_page_to_compare(struct etcd_feeder *etcd, const struct etcd_page *page);
 
-static void compare(struct etcd_feeder *etcd, const struct comparison *comparison,
+static void compare(struct etcd_feeder *etcd, const struct prefix_comparison *comparison,
                     enum err_code code)
 {
     const struct kv_request *request = &comparison->request;
@@ -604,7 +604,7 @@ static void compare(struct etcd_feeder *etcd, const struct comparison *compariso
 
 static void on_copy_read(struct kv_request *request, enum err_code code)
 {
-    struct comparison *comparison = container_of(request, struct comparison, request);
+    struct prefix_comparison *comparison = container_of(request, struct prefix_comparison, request);
     if (comparison->etcd)
         compare(comparison->etcd, comparison, code);
     kv_request_release(request);
@@ -615,8 +615,8 @@ static void on_copy_read(struct kv_request *request, enum err_code code)
 
 static void on_page_to_compare(struct etcd_feeder *etcd, const struct etcd_page *page)
 {
-    struct session *session = &etcd->session;
-    struct comparison *comparison = mem_xzalloc(sizeof *comparison);
+    struct etcd_session *session = &etcd->session;
+    struct prefix_comparison *comparison = mem_xzalloc(sizeof *comparison);
     struct kv_range range = pager_range(&session->pager);
     buf_assign(&comparison->key, range.key);
     buf_assign(&comparison->end, range.range_end);
@@ -726,7 +726,7 @@ static void end_session(struct etcd_feeder *etcd, const char *problem)
     if (etcd->session.comparison)
         etcd->session.comparison->etcd = NULL;
     pager_release(&etcd->session.pager);
-    etcd->session = (struct session){0};
+    etcd->session = (struct etcd_session){0};
 }
 
 static void on_lost(void *context, const struct err *why)

@@ -33,7 +33,7 @@ struct rpc_server {
     void (*closed)(void *context);
 };
 
-struct client {
+struct server_client {
     struct rpc_server *server;
     struct net *net; /* of the stream */
     struct net_stream *stream;
@@ -60,7 +60,7 @@ static void set_due(struct rpc_server *server, int64_t due_ms)
     set_alarm(server, due_ms > least_ms ? due_ms : least_ms);
 }
 
-static void want_flush(struct client *client)
+static void want_flush(struct server_client *client)
 {
     struct rpc_server *server = client->server;
     if (!list_is_empty(&client->flushes))
@@ -70,7 +70,7 @@ static void want_flush(struct client *client)
     list_push_back(&server->to_flush, &client->flushes);
 }
 
-static void leave_unauthenticated(struct client *client)
+static void leave_unauthenticated(struct server_client *client)
 {
     client->server->unauthenticated_count -= !list_is_empty(&client->unauthenticated);
     list_remove(&client->unauthenticated);
@@ -78,7 +78,7 @@ static void leave_unauthenticated(struct client *client)
 
 static void on_output(void *owner)
 {
-    struct client *client = owner;
+    struct server_client *client = owner;
     if (!list_is_empty(&client->unauthenticated) && rpc_is_authenticated(client->rpc)) {
         leave_unauthenticated(client);
         net_retain(client->net, client->stream);
@@ -89,7 +89,7 @@ static void on_output(void *owner)
 /* ---- streams ---- */
 
 /* Ends the calls now; what was written is still sent. */
-static void end_client(struct client *client)
+static void end_client(struct server_client *client)
 {
     struct rpc *rpc = client->rpc;
     client->rpc = NULL;
@@ -101,7 +101,7 @@ static void end_client(struct client *client)
 
 static void on_evict(void *owner)
 {
-    struct client *client = owner;
+    struct server_client *client = owner;
     const struct rpc_server_options *options = &client->server->options;
     char *line =
         mem_xformat("closing the connection of %s: it holds %zu KiB of requests and unread "
@@ -115,11 +115,11 @@ static void on_evict(void *owner)
 
 static bool is_absent(void *owner)
 {
-    const struct client *client = owner;
+    const struct server_client *client = owner;
     return net_is_absent(client->net, client->stream);
 }
 
-static void update_reading(struct client *client)
+static void update_reading(struct server_client *client)
 {
     bool is_paused = !rpc_wants_input(client->rpc);
     if (is_paused != client->is_paused)
@@ -127,14 +127,14 @@ static void update_reading(struct client *client)
     client->is_paused = is_paused;
 }
 
-static void account_stream(struct client *client)
+static void account_stream(struct server_client *client)
 {
     budget_set(rpc_share(client->rpc), &client->charged, net_unsent(client->net, client->stream));
 }
 
 static void on_read(void *context, struct bytes from)
 {
-    struct client *client = context;
+    struct server_client *client = context;
     struct rpc_server *server = client->server;
     int64_t now_ms = server->options.now_ms();
     if (!client->rpc)
@@ -154,7 +154,7 @@ static void on_read(void *context, struct bytes from)
 
 static void on_drained(void *context)
 {
-    struct client *client = context;
+    struct server_client *client = context;
     if (!client->rpc)
         return;
     account_stream(client);
@@ -166,7 +166,7 @@ static void on_drained(void *context)
 static void on_closed(void *context, const struct err *why)
 {
     (void)why;
-    struct client *client = context;
+    struct server_client *client = context;
     struct rpc_server *server = client->server;
     list_remove(&client->flushes);
     leave_unauthenticated(client);
@@ -179,10 +179,11 @@ static void on_closed(void *context, const struct err *why)
         set_alarm(server, server->options.now_ms());
 }
 
-static void add_unauthenticated(struct rpc_server *server, struct client *client)
+static void add_unauthenticated(struct rpc_server *server, struct server_client *client)
 {
     if (server->unauthenticated_count == RPC_UNAUTHENTICATED_MAX)
-        end_client(container_of(server->unauthenticated.next, struct client, unauthenticated));
+        end_client(
+            container_of(server->unauthenticated.next, struct server_client, unauthenticated));
     list_push_back(&server->unauthenticated, &client->unauthenticated);
     server->unauthenticated_count++;
 }
@@ -200,7 +201,7 @@ bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_st
     if (is_full || server->is_closing)
         return false;
     int64_t now_ms = server->options.now_ms();
-    struct client *client = mem_xzalloc(sizeof(*client));
+    struct server_client *client = mem_xzalloc(sizeof(*client));
     client->server = server;
     client->net = net;
     client->stream = stream;
@@ -229,7 +230,7 @@ static bool on_accepted(void *context, struct net_stream *stream, struct net_han
     if (!rpc_server_accept(server, server->options.net, stream, NULL, ret_handler))
         return false;
     if (server->options.certificate) {
-        struct client *client = ret_handler->context;
+        struct server_client *client = ret_handler->context;
         struct buf name = {0};
         server->options.certificate(stream, &name);
         rpc_set_certificate(client->rpc, buf_bytes(&name));
@@ -242,7 +243,7 @@ static bool on_accepted(void *context, struct net_stream *stream, struct net_han
 
 /* Writes one buffer of the client's output. Returns false if there is no more, or the stream does
  * not take it now. While the budget is tight, it waits until the stream is empty. */
-static bool write_some(struct client *client)
+static bool write_some(struct server_client *client)
 {
     struct net *net = client->net;
     struct buf buf = {0};
@@ -260,7 +261,7 @@ static bool write_some(struct client *client)
     return has_more && is_written;
 }
 
-static void flush(struct client *client)
+static void flush(struct server_client *client)
 {
     size_t writes = 0;
     while (writes < WRITES_MAX && write_some(client))
@@ -283,7 +284,7 @@ void rpc_server_flush(struct rpc_server *server)
     server->turn_bytes = 0;
     while (server->turn_bytes < TURN_BYTES && !list_is_empty(&clients)) {
         server->turn_bytes += FLUSH_COST_BYTES;
-        flush(container_of(list_pop_front(&clients), struct client, flushes));
+        flush(container_of(list_pop_front(&clients), struct server_client, flushes));
     }
     if (list_is_empty(&clients))
         return;
@@ -345,7 +346,7 @@ void rpc_server_set_starting(struct rpc_server *server, bool is_starting)
         return;
     server->is_starting = is_starting;
     LIST_FOR_EACH(link, &server->clients) {
-        struct client *client = container_of(link, struct client, link);
+        struct server_client *client = container_of(link, struct server_client, link);
         if (client->rpc)
             want_flush(client);
     }
@@ -356,7 +357,7 @@ static void tick_clients(struct rpc_server *server, int64_t now_ms)
     bool is_late = server->is_closing && now_ms >= server->close_ms;
     int64_t due_ms = server->is_closing && !is_late ? server->close_ms : INT64_MAX;
     LIST_FOR_EACH_SAFE(link, &server->clients) {
-        struct client *client = container_of(link, struct client, link);
+        struct server_client *client = container_of(link, struct server_client, link);
         if (!client->rpc)
             continue;
         if (is_late) {
@@ -394,7 +395,7 @@ void rpc_server_close(struct rpc_server *server, int64_t grace_ms, void (*closed
     server->closed = closed;
     close_listeners(server);
     LIST_FOR_EACH(link, &server->clients) {
-        struct client *client = container_of(link, struct client, link);
+        struct server_client *client = container_of(link, struct server_client, link);
         if (client->rpc) {
             rpc_shut_down(client->rpc);
             want_flush(client);

@@ -19,7 +19,7 @@
 enum { SPAN_RECORDS, SPAN_FILES, SPAN_FOLDERS, SPAN_COUNT };
 
 struct span {
-    struct tracker *tracker;
+    struct hook_tracker *tracker;
     struct buf key, end;
     struct kv_watch watch;
     bool is_watched;
@@ -48,7 +48,7 @@ struct withheld {
 
 enum stage { STAGE_IDLE, STAGE_BARRIER, STAGE_PROGRESS, STAGE_SCAN, STAGE_READ };
 
-struct tracker {
+struct hook_tracker {
     struct tracker_options options;
     struct span spans[SPAN_COUNT];
     struct hash_table changes;
@@ -77,7 +77,7 @@ static struct bytes file_of(struct bytes key)
     return is_record(key) ? bytes_skip(key, strlen(KV_META_PREFIX)) : key;
 }
 
-static struct withheld *find_withheld(const struct tracker *tracker, struct bytes key)
+static struct withheld *find_withheld(const struct hook_tracker *tracker, struct bytes key)
 {
     LIST_FOR_EACH(link, &tracker->withheld) {
         struct withheld *file = container_of(link, struct withheld, link);
@@ -87,7 +87,7 @@ static struct withheld *find_withheld(const struct tracker *tracker, struct byte
     return NULL;
 }
 
-static struct withheld *add_withheld(struct tracker *tracker, struct bytes record_key)
+static struct withheld *add_withheld(struct hook_tracker *tracker, struct bytes record_key)
 {
     struct withheld *file = mem_xzalloc(sizeof *file);
     buf_assign(&file->record_key, record_key);
@@ -102,7 +102,7 @@ static void drop_withheld(struct withheld *file)
     free(file);
 }
 
-static void drop_all_withheld(struct tracker *tracker)
+static void drop_all_withheld(struct hook_tracker *tracker)
 {
     LIST_FOR_EACH_SAFE(link, &tracker->withheld)
         drop_withheld(container_of(link, struct withheld, link));
@@ -137,7 +137,7 @@ static uint64_t fingerprint_of_event(const struct kv_event *event)
 }
 
 /* Returns the change of key. A new one has revision 0. */
-static struct change *change_of(struct tracker *tracker, struct bytes key)
+static struct change *change_of(struct hook_tracker *tracker, struct bytes key)
 {
     uint64_t hash = hash_bytes(0, key);
     HASH_TABLE_FOR_HASH(link, &tracker->changes, hash) {
@@ -153,7 +153,7 @@ static struct change *change_of(struct tracker *tracker, struct bytes key)
     return change;
 }
 
-static void note_change(struct tracker *tracker, const struct kv_event *event)
+static void note_change(struct hook_tracker *tracker, const struct kv_event *event)
 {
     struct change *change = change_of(tracker, event->item.key);
     uint64_t fingerprint = fingerprint_of_event(event);
@@ -164,14 +164,14 @@ static void note_change(struct tracker *tracker, const struct kv_event *event)
 }
 
 /* Makes change the last one that this update reads. */
-static void queue_change(struct tracker *tracker, struct change *change)
+static void queue_change(struct hook_tracker *tracker, struct change *change)
 {
     list_remove(&change->link);
     list_push_back(&tracker->unread, &change->link);
 }
 
 /* Makes this update read all noted changes, with the records before the contents. */
-static void queue_noted(struct tracker *tracker)
+static void queue_noted(struct hook_tracker *tracker)
 {
     LIST_FOR_EACH_SAFE(link, &tracker->noted)
         if (is_record(key_of(container_of(link, struct change, link))))
@@ -180,7 +180,7 @@ static void queue_noted(struct tracker *tracker)
 }
 
 /* Forgets the first unread change, unless its key has changed again after revision. */
-static void pass_change(struct tracker *tracker, kv_rev revision)
+static void pass_change(struct hook_tracker *tracker, kv_rev revision)
 {
     struct list *link = list_pop_front(&tracker->unread);
     struct change *change = container_of(link, struct change, link);
@@ -201,14 +201,14 @@ static void pass_change(struct tracker *tracker, kv_rev revision)
     free(change);
 }
 
-static void pass_changes(struct tracker *tracker, kv_rev revision)
+static void pass_changes(struct hook_tracker *tracker, kv_rev revision)
 {
     list_splice_back(&tracker->unread, &tracker->noted);
     while (!list_is_empty(&tracker->unread))
         pass_change(tracker, revision);
 }
 
-void tracker_note_reader(struct tracker *tracker)
+void tracker_note_reader(struct hook_tracker *tracker)
 {
     LIST_FOR_EACH(link, &tracker->noted)
         container_of(link, struct change, link)->may_be_read = true;
@@ -216,14 +216,14 @@ void tracker_note_reader(struct tracker *tracker)
         container_of(link, struct withheld, link)->may_be_read = true;
 }
 
-bool tracker_has_changes(const struct tracker *tracker)
+bool tracker_has_changes(const struct hook_tracker *tracker)
 {
     return tracker->needs_scan || tracker->changes.count;
 }
 
 /* ---- life ---- */
 
-static void free_if_idle(struct tracker *tracker)
+static void free_if_idle(struct hook_tracker *tracker)
 {
     for (size_t i = 0; i < SPAN_COUNT; i++)
         if (tracker->spans[i].is_watched)
@@ -242,7 +242,7 @@ static void free_if_idle(struct tracker *tracker)
     free(tracker);
 }
 
-void tracker_free(struct tracker *tracker)
+void tracker_free(struct hook_tracker *tracker)
 {
     tracker->is_freed = true;
     for (size_t i = 0; i < SPAN_COUNT; i++)
@@ -252,7 +252,7 @@ void tracker_free(struct tracker *tracker)
 }
 
 /* Sets the range of a span to the keys that begin with head and the prefix. */
-static void span_init(struct tracker *tracker, size_t index, const char *head)
+static void span_init(struct hook_tracker *tracker, size_t index, const char *head)
 {
     struct span *span = &tracker->spans[index];
     span->tracker = tracker;
@@ -265,9 +265,9 @@ static void span_init(struct tracker *tracker, size_t index, const char *head)
         buf_append_u8(&span->key, 0);
 }
 
-struct tracker *tracker_new(const struct tracker_options *options)
+struct hook_tracker *tracker_new(const struct tracker_options *options)
 {
-    struct tracker *tracker = mem_xzalloc(sizeof *tracker);
+    struct hook_tracker *tracker = mem_xzalloc(sizeof *tracker);
     tracker->options = *options;
     tracker->needs_scan = true;
     list_init(&tracker->unread);
@@ -283,7 +283,7 @@ struct tracker *tracker_new(const struct tracker_options *options)
 
 static void on_response(struct kv_request *request, enum err_code code);
 
-static void end_update(struct tracker *tracker, kv_rev revision)
+static void end_update(struct hook_tracker *tracker, kv_rev revision)
 {
     list_splice_back(&tracker->noted, &tracker->unread);
     kv_request_release(&tracker->request);
@@ -294,7 +294,7 @@ static void end_update(struct tracker *tracker, kv_rev revision)
 /* Requests the range from tracker->key to end, or that one key if end is empty. any_total saves
  * counting the keys beyond the page. With want_lists, a large file arrives as its list of chunks,
  * so that its content need not be read. */
-static void submit(struct tracker *tracker, enum kv_kind kind, struct bytes end)
+static void submit(struct hook_tracker *tracker, enum kv_kind kind, struct bytes end)
 {
     kv_request_release(&tracker->request);
     tracker->request = (struct kv_request){.kind = kind, .privileged = true, .done = on_response};
@@ -312,7 +312,7 @@ static void submit(struct tracker *tracker, enum kv_kind kind, struct bytes end)
 /* Enters an existing key in the ledger. Release 0.3 has computed fingerprints from the revision and
  * the whole value. Such a one is converted first, so that an upgrade does not look like a
  * change. */
-static void record(struct tracker *tracker, const struct kv_item *item)
+static void record(struct hook_tracker *tracker, const struct kv_item *item)
 {
     uint64_t fingerprint = fingerprint_of(item);
     ledger_translate(tracker->options.ledger, item->key,
@@ -321,7 +321,7 @@ static void record(struct tracker *tracker, const struct kv_item *item)
 }
 
 /* Keeps the record of a withheld file aside. item is NULL if the record was deleted. */
-static void withhold_record(struct tracker *tracker, struct withheld *file,
+static void withhold_record(struct hook_tracker *tracker, struct withheld *file,
                             const struct kv_item *item)
 {
     file->value = item ? meta_unfinished_value(item->value, item->mod_revision) : 0;
@@ -335,7 +335,7 @@ static void withhold_record(struct tracker *tracker, struct withheld *file,
 /* Ends the withholding of file, and enters its record. If a command has run meanwhile, it may have
  * read unfinished content that the ledger has never seen. So the file becomes pending even if its
  * fingerprint is as before. */
-static void release_file(struct tracker *tracker, struct withheld *file)
+static void release_file(struct hook_tracker *tracker, struct withheld *file)
 {
     struct bytes record_key = buf_bytes(&file->record_key);
     ledger_set(tracker->options.ledger, record_key, file->record_fingerprint);
@@ -350,7 +350,7 @@ static void release_file(struct tracker *tracker, struct withheld *file)
  *   - Content that still has the marked revision is unfinished, and stays withheld.
  *   - Any other content of a withheld file, or its deletion, releases the file with its record.
  *   - The key of any other file or folder is entered at once. */
-static void take_key(struct tracker *tracker, struct bytes key, const struct kv_item *item)
+static void take_key(struct hook_tracker *tracker, struct bytes key, const struct kv_item *item)
 {
     struct withheld *file = find_withheld(tracker, key);
     if (!file && item && is_record(key) && meta_unfinished_value(item->value, item->mod_revision))
@@ -373,7 +373,7 @@ static void take_key(struct tracker *tracker, struct bytes key, const struct kv_
         ledger_set(tracker->options.ledger, key, 0);
 }
 
-static void read_next(struct tracker *tracker)
+static void read_next(struct hook_tracker *tracker)
 {
     if (list_is_empty(&tracker->unread)) {
         end_update(tracker, tracker->revision);
@@ -383,14 +383,14 @@ static void read_next(struct tracker *tracker)
     submit(tracker, KV_RANGE, BYTES_EMPTY);
 }
 
-static void on_read(struct tracker *tracker, const struct kv_range_result *range)
+static void on_read(struct hook_tracker *tracker, const struct kv_range_result *range)
 {
     take_key(tracker, buf_bytes(&tracker->key), range->count ? range->items : NULL);
     pass_change(tracker, tracker->revision);
     read_next(tracker);
 }
 
-static void scan_span(struct tracker *tracker, size_t index)
+static void scan_span(struct hook_tracker *tracker, size_t index)
 {
     tracker->span = index;
     if (index < SPAN_COUNT) {
@@ -404,7 +404,7 @@ static void scan_span(struct tracker *tracker, size_t index)
     end_update(tracker, tracker->revision);
 }
 
-static void on_scanned(struct tracker *tracker, const struct kv_range_result *range)
+static void on_scanned(struct hook_tracker *tracker, const struct kv_range_result *range)
 {
     for (size_t i = 0; i < range->count; i++)
         if (feed_covers(tracker->options.prefix, range->items[i].key))
@@ -433,7 +433,7 @@ static void on_created(struct kv_watch *watch, kv_rev revision)
 static void on_events(struct kv_watch *watch, const struct kv_event *const *events, size_t count,
                       kv_rev revision)
 {
-    struct tracker *tracker = span_of(watch)->tracker;
+    struct hook_tracker *tracker = span_of(watch)->tracker;
     bool has_change = false;
     (void)revision;
     for (size_t i = 0; i < count; i++) {
@@ -449,7 +449,7 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
 /* Reads at the revision up to which all watches have reported. */
 static void on_progress(struct kv_watch *watch, kv_rev revision)
 {
-    struct tracker *tracker = span_of(watch)->tracker;
+    struct hook_tracker *tracker = span_of(watch)->tracker;
     if (tracker->stage != STAGE_PROGRESS)
         return;
     span_of(watch)->progress = revision;
@@ -476,7 +476,7 @@ static void on_progress(struct kv_watch *watch, kv_rev revision)
 /* The other watches end too, so that all three belong to one history. */
 static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_revision)
 {
-    struct tracker *tracker = span_of(watch)->tracker;
+    struct hook_tracker *tracker = span_of(watch)->tracker;
     (void)code, (void)compact_revision;
     span_of(watch)->is_watched = false;
     if (tracker->is_freed) {
@@ -492,7 +492,7 @@ static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_
         end_update(tracker, 0);
 }
 
-static void request_progress(struct tracker *tracker)
+static void request_progress(struct hook_tracker *tracker)
 {
     tracker->stage = STAGE_PROGRESS;
     for (size_t i = 0; i < SPAN_COUNT; i++) {
@@ -520,7 +520,7 @@ static void request_progress(struct tracker *tracker)
  * state that it has locally. */
 static void on_response(struct kv_request *request, enum err_code code)
 {
-    struct tracker *tracker = container_of(request, struct tracker, request);
+    struct hook_tracker *tracker = container_of(request, struct hook_tracker, request);
     bool is_barrier = tracker->stage == STAGE_BARRIER;
     tracker->is_requesting = false;
     if (tracker->is_freed)
@@ -537,7 +537,7 @@ static void on_response(struct kv_request *request, enum err_code code)
 }
 
 /* A member that has restarted may be behind its ledger, so a scan always tries a barrier first. */
-void tracker_update(struct tracker *tracker)
+void tracker_update(struct hook_tracker *tracker)
 {
     CHECK(tracker->stage == STAGE_IDLE);
     tracker->only_confirms = !tracker_has_changes(tracker);

@@ -12,7 +12,7 @@
 
 #include "fs/hook/ledger.h"
 
-struct tracker;
+struct hook_tracker;
 
 /* Everything is borrowed until tracker_free. */
 struct tracker_options {
@@ -27,18 +27,18 @@ struct tracker_options {
     void *context;
 };
 
-struct tracker *tracker_new(const struct tracker_options *options);
+struct hook_tracker *tracker_new(const struct tracker_options *options);
 /* No callback runs afterwards. The memory is freed when the kv has ended all requests. */
-void tracker_free(struct tracker *tracker);
+void tracker_free(struct hook_tracker *tracker);
 
 /* Returns true if the ledger is known to be out of date. */
-bool tracker_has_changes(const struct tracker *tracker);
+bool tracker_has_changes(const struct hook_tracker *tracker);
 /* Notes that a command has ended, which may have read any version of the keys that have changed
  * since the last update. If such versions differ, their key counts as changed even if it is back in
  * its former state. */
-void tracker_note_reader(struct tracker *tracker);
+void tracker_note_reader(struct hook_tracker *tracker);
 /* Begins an update, one at a time. If there are no changes now, it only confirms the ledger, and
  * fails if it finds any. updated runs later. */
-void tracker_update(struct tracker *tracker);
+void tracker_update(struct hook_tracker *tracker);
 
 #endif

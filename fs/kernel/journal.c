@@ -28,7 +28,7 @@ struct file {
 };
 
 /* The state of a slot in this daemon. */
-struct entry {
+struct journal_entry {
     struct list link;          /* while it is in the list free or left */
     struct hash_link by_token; /* while it is in the table kept */
     const void *token;
@@ -71,7 +71,7 @@ static bool grow(struct journal *journal, size_t slot_count)
         return false;
     journal->file = file;
     while (journal->slot_count < slot_count) {
-        struct entry *entry = mem_xzalloc(sizeof(*entry));
+        struct journal_entry *entry = mem_xzalloc(sizeof(*entry));
         entry->index = journal->slot_count++;
         list_push_back(&journal->free, &entry->link);
     }
@@ -84,13 +84,14 @@ static size_t kept_size(size_t size)
 }
 
 /* Copies request to a free slot. Returns NULL if there is none. */
-static struct entry *store(struct journal *journal, struct bytes request)
+static struct journal_entry *store(struct journal *journal, struct bytes request)
 {
     if (list_is_empty(&journal->free) && !grow(journal, 2 * journal->slot_count)) {
         journal->file->is_void = true;
         return NULL;
     }
-    struct entry *entry = container_of(list_pop_front(&journal->free), struct entry, link);
+    struct journal_entry *entry =
+        container_of(list_pop_front(&journal->free), struct journal_entry, link);
     struct slot *slot = &journal->file->slots[entry->index];
     slot->size = 0;
     atomic_signal_fence(memory_order_seq_cst); /* the daemon may be killed at any instruction */
@@ -102,7 +103,7 @@ static struct entry *store(struct journal *journal, struct bytes request)
 
 void journal_keep(struct journal *journal, const void *token, struct bytes request)
 {
-    struct entry *entry = store(journal, request);
+    struct journal_entry *entry = store(journal, request);
     if (!entry)
         return;
     entry->token = token;
@@ -112,7 +113,7 @@ void journal_keep(struct journal *journal, const void *token, struct bytes reque
 void journal_drop(struct journal *journal, const void *token)
 {
     HASH_TABLE_FOR_HASH(link, &journal->kept, hash_token(token)) {
-        struct entry *entry = container_of(link, struct entry, by_token);
+        struct journal_entry *entry = container_of(link, struct journal_entry, by_token);
         if (entry->token == token) {
             hash_table_remove(&journal->kept, link);
             list_push_back(&journal->free, &entry->link);
@@ -134,7 +135,7 @@ ssize_t journal_read(struct journal *journal, struct bytes *ret)
 
 /* ---- what earlier daemons have left ---- */
 
-static struct bytes content_of(const struct journal *journal, const struct entry *entry)
+static struct bytes content_of(const struct journal *journal, const struct journal_entry *entry)
 {
     const struct slot *slot = &journal->file->slots[entry->index];
     return bytes_of(slot->data, kept_size(slot->size));
@@ -152,7 +153,7 @@ static bool is_missing(const struct journal *journal, struct bytes request)
     if (!device_is_waiting(journal->device, request))
         return false;
     LIST_FOR_EACH(link, &journal->left)
-        if (number_of(content_of(journal, container_of(link, struct entry, link))) ==
+        if (number_of(content_of(journal, container_of(link, struct journal_entry, link))) ==
             number_of(request))
             return false;
     return true;
@@ -163,7 +164,7 @@ static bool is_missing(const struct journal *journal, struct bytes request)
 static void find_left(struct journal *journal)
 {
     LIST_FOR_EACH_SAFE(link, &journal->free) {
-        struct entry *entry = container_of(link, struct entry, link);
+        struct journal_entry *entry = container_of(link, struct journal_entry, link);
         if (journal->file->slots[entry->index].size <= JOURNAL_REQUEST_SIZE_MAX &&
             is_missing(journal, content_of(journal, entry))) {
             list_remove(link);
@@ -171,7 +172,7 @@ static void find_left(struct journal *journal)
         }
     }
     struct bytes last = device_request_in(bytes_of(journal->inbox, JOURNAL_REQUEST_SIZE_MAX));
-    struct entry *entry = is_missing(journal, last) ? store(journal, last) : NULL;
+    struct journal_entry *entry = is_missing(journal, last) ? store(journal, last) : NULL;
     if (entry)
         list_push_back(&journal->left, &entry->link);
 }
@@ -180,7 +181,7 @@ void journal_resend(struct journal *journal, void (*repeat)(void *context, struc
                     void *context)
 {
     for (struct list *link; (link = list_pop_front(&journal->left)) != NULL;) {
-        const struct entry *entry = container_of(link, struct entry, link);
+        const struct journal_entry *entry = container_of(link, struct journal_entry, link);
         size_t size = journal->file->slots[entry->index].size;
         uint8_t *request = mem_xzalloc(size + 2); /* it may have lost the ends of two names */
         memcpy(request, content_of(journal, entry).data, kept_size(size));
@@ -230,9 +231,9 @@ void journal_close(struct journal *journal)
         return;
     list_splice_back(&journal->free, &journal->left);
     LIST_FOR_EACH_SAFE(link, &journal->free)
-        free(container_of(link, struct entry, link));
+        free(container_of(link, struct journal_entry, link));
     HASH_TABLE_FOR_EACH(link, &journal->kept)
-        free(container_of(link, struct entry, by_token));
+        free(container_of(link, struct journal_entry, by_token));
     hash_table_release(&journal->kept);
     if (journal->inbox)
         munmap(journal->inbox, JOURNAL_REQUEST_SIZE_MAX);

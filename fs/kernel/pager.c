@@ -23,7 +23,7 @@
 #define SIZE_TRIES 4             /* the kernel discards a size that races with a write */
 
 /* One node of a job. size is UINT64_MAX until the job's LOOKUP has reached the node. */
-struct item {
+struct pager_item {
     struct node *node; /* referenced */
     uint64_t node_id, fills;
     unsigned actions;
@@ -42,7 +42,7 @@ struct job {
     atomic_int caller; /* the thread that makes the system calls */
     atomic_size_t current;
     size_t count;
-    struct item items[];
+    struct pager_item items[];
 };
 
 struct pager {
@@ -56,7 +56,7 @@ static_assert(PAGER_JOBS_MAX == 64, "each job has a bit in used_slots");
 
 /* ---- the threads of a job ---- */
 
-static bool has_size(int fd, const struct item *item)
+static bool has_size(int fd, const struct pager_item *item)
 {
     struct statx found;
     return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &found) == 0 &&
@@ -66,7 +66,7 @@ static bool has_size(int fd, const struct item *item)
 /* Opens and closes the node, which has the effects that pager.h lists. If only the size is wanted,
  * O_PATH is enough, because it sends just the LOOKUP. That is repeated until the kernel has stored
  * the size. */
-static void visit(const struct beneath *name, struct item *item)
+static void visit(const struct beneath *name, struct pager_item *item)
 {
     for (int i = 0; i < SIZE_TRIES && !item->has_size; i++) {
         int flags = O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, fd = -1;
@@ -123,7 +123,7 @@ static void *run_job(void *argument)
         pthread_join(visitor, NULL);
     atomic_store(&job->caller, 0);
     for (size_t i = 0; i < job->count; i++) {
-        struct item *item = &job->items[i];
+        struct pager_item *item = &job->items[i];
         struct kernel_note note = {.kind = KERNEL_NOTE_PAGES, .node = item->node_id};
         if (item->actions != PAGER_SIZE && !item->is_opened)
             item->has_failed |= fs->kernel->ops->note(fs->kernel, &note) != 0;
@@ -156,7 +156,7 @@ static void cancel(struct fs_op *op)
 }
 
 /* Records in the node what the job has achieved. Returns false if that is too little. */
-static bool finish_item(struct pager *pager, const struct item *item, bool has_run)
+static bool finish_item(struct pager *pager, const struct pager_item *item, bool has_run)
 {
     struct kernel_inode *inode = &item->node->inode;
     struct stat attr;
@@ -222,11 +222,11 @@ static void on_job_done(struct fs_job *done)
 
 static void add_item(struct job *job, struct node *node, unsigned actions)
 {
-    job->items[job->count++] = (struct item){.node = node_ref(node),
-                                             .node_id = node->id,
-                                             .fills = node->inode.fills,
-                                             .actions = actions,
-                                             .size = UINT64_MAX};
+    job->items[job->count++] = (struct pager_item){.node = node_ref(node),
+                                                   .node_id = node->id,
+                                                   .fills = node->inode.fills,
+                                                   .actions = actions,
+                                                   .size = UINT64_MAX};
     node->inode.dropping += (actions & PAGER_DROP) != 0;
     cache_forget_attr(job->pager->fs, node); /* voids older sizes that are on their way */
 }
@@ -291,7 +291,7 @@ bool pager_is_idle(const struct fs *fs)
 
 /* ---- the requests of jobs ---- */
 
-static void answer_attr(struct fs_op *op, struct item *item)
+static void answer_attr(struct fs_op *op, struct pager_item *item)
 {
     struct node *node = item->node;
     struct stat attr = node->told.attr;
@@ -304,7 +304,7 @@ static void answer_attr(struct fs_op *op, struct item *item)
         op_answer_attr(op, node, &attr);
 }
 
-static bool take_for(struct fs_op *op, struct item *item)
+static bool take_for(struct fs_op *op, struct pager_item *item)
 {
     enum kernel_kind kind = op->request.kind;
     bool is_own = op->node == item->node;
@@ -338,7 +338,7 @@ bool pager_take(struct fs_op *op)
     }
     LIST_FOR_EACH(link, &fs->pager->running) {
         struct job *job = container_of(link, struct job, link);
-        struct item *item = &job->items[atomic_load(&job->current)];
+        struct pager_item *item = &job->items[atomic_load(&job->current)];
         if (request->is_page && op->node == item->node && !list_is_empty(&job->waiting))
             fs_timer_set(fs, &job->deadline, fs->options.timeo_ms);
         if (request->pid > 0 && request->pid == atomic_load(&job->caller))

@@ -18,10 +18,10 @@ bool callers_descend(struct handles *handles, pid_t process, pid_t ancestor)
 {
     if (process <= 0 || ancestor <= 0)
         return false;
-    struct lineage *lineage = &handles->lineages[process % LINEAGES_KEPT];
+    struct process_lineage *lineage = &handles->lineages[process % LINEAGES_KEPT];
     int64_t now = fs_now_ms();
     if (lineage->processes[0] != process || now >= lineage->until_ms)
-        *lineage = (struct lineage){{process}, 1, now + LINEAGE_MS};
+        *lineage = (struct process_lineage){{process}, 1, now + LINEAGE_MS};
     for (uint32_t i = 0; i < LINEAGE_LENGTH_MAX; i++) {
         CHECK(i <= lineage->length);
         if (i == lineage->length)

@@ -9,7 +9,7 @@
 #define LINEAGES_KEPT 8
 
 /* A process and as many of its ancestors as have been read. */
-struct lineage {
+struct process_lineage {
     pid_t processes[LINEAGE_LENGTH_MAX];
     uint32_t length;
     int64_t until_ms; /* after this time it is read again, because process ids are reused */

@@ -10,7 +10,7 @@
 
 #define READ_SAVES_MAX 2 /* one that was running, and one of what was staged meanwhile */
 
-struct order {
+struct save_order {
     uint64_t after;       /* the images up to this number have been saved */
     struct image *saving; /* referenced */
     op_step step;
@@ -57,8 +57,8 @@ bool order_await_earlier(struct fs_op *op, const struct image *image, op_step st
         if (other == image || (op->order && other->number <= op->order->after) ||
             !is_earlier(other))
             continue;
-        op->order = ARENA_NEW(&op->task.arena, struct order);
-        *op->order = (struct order){other->number, image_ref(other), step};
+        op->order = ARENA_NEW(&op->task.arena, struct save_order);
+        *op->order = (struct save_order){other->number, image_ref(other), step};
         op_keep_data(op);
         image_save(other, op, on_saved);
         return true;

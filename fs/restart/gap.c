@@ -19,7 +19,7 @@
 #define LOOK_MS 1
 #define STALL_MS 5000 /* without a quorum or a source, the store may not get further */
 
-struct gap {
+struct restart_gap {
     struct restart *restart;
     struct fs_task task;
     struct fs_timer timer;
@@ -34,9 +34,9 @@ struct gap {
     struct node *node; /* that is being read; referenced */
 };
 
-static struct gap *gap_of(struct fs_task *task)
+static struct restart_gap *gap_of(struct fs_task *task)
 {
-    return container_of(task, struct gap, task);
+    return container_of(task, struct restart_gap, task);
 }
 
 static kv_rev revision_now(const struct fs *fs)
@@ -46,7 +46,7 @@ static kv_rev revision_now(const struct fs *fs)
     return status.revision;
 }
 
-static void gap_free(struct gap *gap)
+static void gap_free(struct restart_gap *gap)
 {
     gap->restart->gap = NULL;
     gap->restart->covered = gap->needs_reset ? 0 : gap->covered;
@@ -60,11 +60,11 @@ static void gap_free(struct gap *gap)
 
 /* ---- 3: pages ---- */
 
-static void read_next_pages(struct gap *gap);
+static void read_next_pages(struct restart_gap *gap);
 
 static void on_pages_read(struct fs_task *task, enum err_code code)
 {
-    struct gap *gap = gap_of(task);
+    struct restart_gap *gap = gap_of(task);
     struct node *node = gap->node;
     struct image *image = node->inode.source;
     const struct kv_item *item = code || !image ? NULL : content_item(content_of(image), task);
@@ -81,7 +81,7 @@ static void on_pages_read(struct fs_task *task, enum err_code code)
     read_next_pages(gap);
 }
 
-static void read_next_pages(struct gap *gap)
+static void read_next_pages(struct restart_gap *gap)
 {
     struct restart *restart = gap->restart;
     const struct ids *nodes = &restart->fs->nodes.ids;
@@ -114,7 +114,7 @@ static void read_next_pages(struct gap *gap)
 
 static void await_store(struct fs_timer *timer)
 {
-    struct gap *gap = container_of(timer, struct gap, timer);
+    struct restart_gap *gap = container_of(timer, struct restart_gap, timer);
     struct restart *restart = gap->restart;
     kv_rev revision = revision_now(restart->fs), shown = restart->previous.observed;
     if (revision != gap->reached) {
@@ -147,7 +147,7 @@ static void tell(struct restart *restart, const struct history_event *events, si
             restart_tell_change(restart, &events[i].changed);
 }
 
-static void end_history(struct gap *gap)
+static void end_history(struct restart_gap *gap)
 {
     gap->is_queueing = false;
     if (gap->needs_reset)
@@ -158,11 +158,11 @@ static void end_history(struct gap *gap)
     await_store(&gap->timer);
 }
 
-static void read_history(struct gap *gap, kv_rev after);
+static void read_history(struct restart_gap *gap, kv_rev after);
 
 static void on_history_read(struct fs_task *task, enum err_code code)
 {
-    struct gap *gap = gap_of(task);
+    struct restart_gap *gap = gap_of(task);
     struct restart *restart = gap->restart;
     if (gap->is_canceled) {
         gap_free(gap);
@@ -176,7 +176,7 @@ static void on_history_read(struct fs_task *task, enum err_code code)
     }
 }
 
-static void read_history(struct gap *gap, kv_rev after)
+static void read_history(struct restart_gap *gap, kv_rev after)
 {
     if (after >= gap->covered) {
         end_history(gap);
@@ -193,7 +193,7 @@ static void read_history(struct gap *gap, kv_rev after)
 
 void gap_take(struct restart *restart, const struct kv_changed *changed, const struct kv_move *move)
 {
-    struct gap *gap = restart->gap;
+    struct restart_gap *gap = restart->gap;
     if (!changed || gap->queue.size + gap->arena.taken > QUEUE_BYTES_MAX) {
         gap->needs_reset = true;
         gap->covered = gap->is_queueing ? gap->covered : 0;
@@ -237,7 +237,7 @@ static void tell_ended(struct restart *restart, struct node *node)
 
 static void begin(struct fs_timer *timer)
 {
-    struct gap *gap = container_of(timer, struct gap, timer);
+    struct restart_gap *gap = container_of(timer, struct restart_gap, timer);
     struct restart *restart = gap->restart;
     const struct mount_state *previous = &restart->previous;
     const struct ids *nodes = &restart->fs->nodes.ids;
@@ -252,7 +252,7 @@ static void begin(struct fs_timer *timer)
 
 void gap_begin(struct restart *restart)
 {
-    struct gap *gap = restart->gap = mem_xzalloc(sizeof(*gap));
+    struct restart_gap *gap = restart->gap = mem_xzalloc(sizeof(*gap));
     kv_rev revision = revision_now(restart->fs), told = restart->previous.told;
     gap->restart = restart;
     gap->covered = revision > told ? revision : told;
@@ -267,7 +267,7 @@ void gap_begin(struct restart *restart)
 
 void gap_cancel(struct restart *restart)
 {
-    struct gap *gap = restart->gap;
+    struct restart_gap *gap = restart->gap;
     gap->is_canceled = true;
     if (gap->task.kv.owner)
         task_interrupt(&gap->task);

@@ -8,13 +8,13 @@
 
 /* Tracks whether a path is private on one side, the host or the cluster, while the paths of a plan
  * are visited in order. */
-struct privacy {
+struct forecast_privacy {
     bool is_top_private;
     const char *private_path; /* the outermost private path at or above the last path, or NULL */
 };
 
 /* Returns true if path, or a folder above it, is private. */
-static bool follow_privacy(struct privacy *privacy, const char *path, bool is_private)
+static bool follow_privacy(struct forecast_privacy *privacy, const char *path, bool is_private)
 {
     if (!privacy->private_path || !file_path_is_within(path, privacy->private_path))
         privacy->private_path = is_private ? path : NULL;
@@ -107,8 +107,8 @@ void forecast_plan(struct installer *installer, const struct install_plan *plan,
     struct target_file root;
     bool is_root_public =
         target_stat(&installer->target, ".", &root) == 0 && !is_private_version(&root.version);
-    struct privacy host = {.is_top_private = !is_root_public};
-    struct privacy cluster = {.is_top_private = installer->privacy.is_prefix_private};
+    struct forecast_privacy host = {.is_top_private = !is_root_public};
+    struct forecast_privacy cluster = {.is_top_private = installer->privacy.is_prefix_private};
     const struct forecast_change creation = {.path = ".",
                                              .after = {.kind = TARGET_FOLDER,
                                                        .mode = TARGET_ROOT_MODE,

@@ -4,13 +4,13 @@
 
 #define FORMAT 1
 
-struct entry {
+struct recent_edit {
     int64_t time_s;
     const char *path;
 };
 
 /* Returns false at the end, or with from->failed if the entry is incomplete. */
-static bool next_entry(struct cursor *from, struct entry *ret)
+static bool next_entry(struct cursor *from, struct recent_edit *ret)
 {
     if (!from->rest.size)
         return false;
@@ -20,7 +20,7 @@ static bool next_entry(struct cursor *from, struct entry *ret)
     return !from->failed;
 }
 
-static void append_entry(struct buf *to, struct entry entry)
+static void append_entry(struct buf *to, struct recent_edit entry)
 {
     buf_append_le64(to, (uint64_t)entry.time_s);
     installer_append_path(to, entry.path);
@@ -37,7 +37,7 @@ static void replace_entries(struct recent_edits *self, struct buf *entries)
 bool recent_edits_decode(struct recent_edits *self, struct bytes payload)
 {
     struct cursor from = cursor_of(payload);
-    for (struct entry entry; next_entry(&from, &entry);)
+    for (struct recent_edit entry; next_entry(&from, &entry);)
         if (!file_path_is_valid(bytes_of_text(entry.path)))
             return false;
     if (from.failed)
@@ -84,9 +84,9 @@ enum err_code recent_edits_add(struct recent_edits *self, const struct buf *path
     qsort((void *)added, count, sizeof *added, compare_paths);
     for (size_t i = 0; i < count; i++)
         if (!i || strcmp(added[i - 1], added[i]) != 0)
-            append_entry(&entries, (struct entry){now_s, added[i]});
+            append_entry(&entries, (struct recent_edit){now_s, added[i]});
     struct cursor from = cursor_of(buf_bytes(&self->entries));
-    for (struct entry old; next_entry(&from, &old);)
+    for (struct recent_edit old; next_entry(&from, &old);)
         if (!bsearch((const void *)&old.path, (void *)added, count, sizeof *added, compare_paths))
             append_entry(&entries, old);
     buf_release(&sorted);
@@ -101,7 +101,7 @@ void recent_edits_expire(struct recent_edits *self, int64_t now_s)
 {
     struct buf entries = {0};
     struct cursor from = cursor_of(buf_bytes(&self->entries));
-    for (struct entry entry; next_entry(&from, &entry);)
+    for (struct recent_edit entry; next_entry(&from, &entry);)
         if (entry.time_s > now_s - RECENT_EDITS_LIFETIME_S &&
             entry.time_s < now_s + RECENT_EDITS_LIFETIME_S)
             append_entry(&entries, entry);
@@ -114,6 +114,6 @@ void recent_edits_expire(struct recent_edits *self, int64_t now_s)
 void recent_edits_list(const struct recent_edits *self, struct buf *ret)
 {
     struct cursor from = cursor_of(buf_bytes(&self->entries));
-    for (struct entry entry; next_entry(&from, &entry);)
+    for (struct recent_edit entry; next_entry(&from, &entry);)
         installer_append_path(ret, entry.path);
 }

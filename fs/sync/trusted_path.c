@@ -20,7 +20,7 @@ bool user_is_stranger(uid_t uid)
 }
 
 /* Functions of type int return 0 or an errno. */
-struct walk {
+struct trusted_walk {
     struct trusted_path *at; /* its path is empty at the root */
     char *text, *rest;       /* rest lies in text, and is still to be resolved */
     unsigned links;
@@ -43,7 +43,7 @@ static char *path_after(const struct trusted_path *at, const char *name)
 }
 
 /* Puts path before the rest. */
-static int insert(struct walk *walk, const char *path)
+static int insert(struct trusted_walk *walk, const char *path)
 {
     char *text = mem_xformat("%s/%s", path, walk->rest ? walk->rest : "");
     free(walk->text);
@@ -53,7 +53,7 @@ static int insert(struct walk *walk, const char *path)
     return walk->at->fd < 0 ? errno : 0;
 }
 
-static int follow(struct walk *walk, int link)
+static int follow(struct trusted_walk *walk, int link)
 {
     char target[PATH_MAX + 1] = "";
     if (++walk->links > LINKS_FOLLOWED_MAX)
@@ -70,7 +70,7 @@ static bool is_replaceable(const struct stat *folder, const struct stat *entry)
     return user_is_stranger(folder->st_uid) || (folder_is_shared(folder->st_mode) && !is_protected);
 }
 
-static int step(struct walk *walk, const char *name)
+static int step(struct trusted_walk *walk, const char *name)
 {
     struct trusted_path *at = walk->at;
     struct stat folder, entry;
@@ -103,7 +103,7 @@ static int step(struct walk *walk, const char *name)
     return S_ISDIR(entry.st_mode) ? 0 : ENOTDIR;
 }
 
-static int begin(struct walk *walk, const char *path)
+static int begin(struct trusted_walk *walk, const char *path)
 {
     if (path[0] != '/') {
         char *here = getcwd(NULL, 0);
@@ -117,7 +117,7 @@ static int begin(struct walk *walk, const char *path)
 
 enum err_code trusted_path_open(const char *path, struct trusted_path *ret, struct err *err)
 {
-    struct walk walk = {.at = ret};
+    struct trusted_walk walk = {.at = ret};
     *ret = (struct trusted_path){.fd = -1, .resolved = mem_xstrdup("")};
     int error = begin(&walk, path);
     for (const char *name; !error && (name = strsep(&walk.rest, "/")) != NULL;)

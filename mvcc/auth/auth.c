@@ -305,20 +305,20 @@ enum err_code auth_load(struct auth *auth, const struct view *view, struct err *
 /* ---- changing ---- */
 
 /* What one change works on: a table that nobody else has, and the batch. */
-struct edit {
+struct auth_edit {
     struct auth *auth;
     struct auth_table *table;
     struct batch *batch;
 };
 
-static struct edit edit_begin(struct auth *auth, struct batch *batch)
+static struct auth_edit edit_begin(struct auth *auth, struct batch *batch)
 {
     if (auth->current == auth->published) {
         struct auth_table *copy = auth_table_copy(auth->current);
         auth_table_unref(auth->current);
         auth->current = copy;
     }
-    return (struct edit){auth, auth->current, batch};
+    return (struct auth_edit){auth, auth->current, batch};
 }
 
 /* Adds a written row to the hash for auth_fold. "| 1" keeps it from being 0, which means no
@@ -335,7 +335,7 @@ static void row_key(const char *prefix, struct bytes name, struct buf *ret)
 }
 
 /* Writes a row, or deletes it if value is NULL. */
-static void row_write(struct edit *edit, const char *prefix, struct bytes name,
+static void row_write(struct auth_edit *edit, const char *prefix, struct bytes name,
                       const struct buf *value)
 {
     struct buf key = {0};
@@ -348,7 +348,7 @@ static void row_write(struct edit *edit, const char *prefix, struct bytes name,
     buf_release(&key);
 }
 
-static void state_write(struct edit *edit)
+static void state_write(struct auth_edit *edit)
 {
     struct buf row = {0};
     auth_state_encode(edit->table, &row);
@@ -358,14 +358,14 @@ static void state_write(struct edit *edit)
 
 /* Ends a change, and advances the revision of the users and roles, with which credentials are
  * compared. */
-static enum auth_refusal changed(struct edit *edit)
+static enum auth_refusal changed(struct auth_edit *edit)
 {
     edit->table->revision++;
     state_write(edit);
     return AUTH_FINE;
 }
 
-static void user_write(struct edit *edit, struct bytes name, const struct auth_user_row *user)
+static void user_write(struct auth_edit *edit, struct bytes name, const struct auth_user_row *user)
 {
     struct buf row = {0};
     auth_user_encode(user, &row);
@@ -376,7 +376,7 @@ static void user_write(struct edit *edit, struct bytes name, const struct auth_u
     buf_release(&row);
 }
 
-static void role_write(struct edit *edit, struct bytes name,
+static void role_write(struct auth_edit *edit, struct bytes name,
                        const struct auth_permission *permissions, size_t count)
 {
     struct buf row = {0};
@@ -402,7 +402,7 @@ static enum auth_refusal enable(struct auth *auth, struct batch *batch)
         return AUTH_REFUSED_NO_ROOT_USER;
     if (!root->is_root)
         return AUTH_REFUSED_NO_ROOT_ROLE;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     edit.table->is_enabled = true;
     edit.table->enabled_since = edit.table->revision;
     state_write(&edit);
@@ -411,7 +411,7 @@ static enum auth_refusal enable(struct auth *auth, struct batch *batch)
 
 void auth_skip(struct auth *auth, struct batch *batch, uint64_t count)
 {
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     edit.table->revision += count;
     state_write(&edit);
 }
@@ -420,7 +420,7 @@ static enum auth_refusal disable(struct auth *auth, struct batch *batch)
 {
     if (!auth->current->is_enabled)
         return AUTH_FINE;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     edit.table->is_enabled = false;
     return changed(&edit);
 }
@@ -438,7 +438,7 @@ static enum auth_refusal user_add(struct auth *auth, struct batch *batch,
         return AUTH_REFUSED_USER_EXISTS;
     if (auth->current->users.count >= AUTH_USERS_MAX)
         return AUTH_REFUSED_TOO_MANY_USERS;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     user_write(&edit, change->user,
                &(struct auth_user_row){.hash = change->hash, .since = edit.table->revision + 1});
     return changed(&edit);
@@ -451,7 +451,7 @@ static enum auth_refusal user_delete(struct auth *auth, struct batch *batch,
         return AUTH_REFUSED_BAD_CHANGE;
     if (!auth_user_find(auth->current, change->user))
         return AUTH_REFUSED_NO_USER;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     row_write(&edit, ROW_USER, change->user, NULL);
     auth_set_remove(&edit.table->users, change->user);
     return changed(&edit);
@@ -465,7 +465,7 @@ static enum auth_refusal user_password(struct auth *auth, struct batch *batch,
     const struct auth_user *user = auth_user_find(auth->current, change->user);
     if (!user)
         return AUTH_REFUSED_NO_USER;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     user_write(&edit, change->user,
                &(struct auth_user_row){.hash = user->hash.size ? change->hash : BYTES_EMPTY,
                                        .since = edit.table->revision + 1,
@@ -476,7 +476,7 @@ static enum auth_refusal user_password(struct auth *auth, struct batch *batch,
 
 /* Puts what add names in its place among the user's roles, and leaves out what drop names; one of
  * them is empty. */
-static void roles_write(struct edit *edit, const struct auth_user *user, struct bytes add,
+static void roles_write(struct auth_edit *edit, const struct auth_user *user, struct bytes add,
                         struct bytes drop)
 {
     struct bytes roles[AUTH_USER_ROLES_MAX + 1];
@@ -507,7 +507,7 @@ static enum auth_refusal user_grant(struct auth *auth, struct batch *batch,
         return AUTH_FINE;
     if (user->role_count >= AUTH_USER_ROLES_MAX)
         return AUTH_REFUSED_TOO_MANY_ROLES;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     roles_write(&edit, user, change->role, BYTES_EMPTY);
     return changed(&edit);
 }
@@ -522,7 +522,7 @@ static enum auth_refusal user_revoke(struct auth *auth, struct batch *batch,
         return AUTH_REFUSED_NO_USER;
     if (!auth_user_has(user, change->role))
         return AUTH_REFUSED_ROLE_NOT_GRANTED;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     roles_write(&edit, user, BYTES_EMPTY, change->role);
     return changed(&edit);
 }
@@ -540,7 +540,7 @@ static enum auth_refusal role_add(struct auth *auth, struct batch *batch,
         return AUTH_REFUSED_ROLE_EXISTS;
     if (auth->current->roles.count >= AUTH_ROLES_MAX)
         return AUTH_REFUSED_TOO_MANY_ROLES;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     role_write(&edit, change->role, NULL, 0);
     return changed(&edit);
 }
@@ -552,7 +552,7 @@ static enum auth_refusal role_delete(struct auth *auth, struct batch *batch,
         return AUTH_REFUSED_BAD_CHANGE;
     if (!auth_role_find(auth->current, change->role))
         return AUTH_REFUSED_NO_ROLE;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     row_write(&edit, ROW_ROLE, change->role, NULL);
     auth_set_remove(&edit.table->roles, change->role);
     for (size_t i = 0; i < edit.table->users.count; i++) {
@@ -580,7 +580,7 @@ static bool is_interval(const struct auth_permission *permission)
 
 /* Writes the role without its permission for the interval of one. With adds, one takes that place,
  * and the permissions stay sorted. */
-static void permissions_write(struct edit *edit, const struct auth_role *role,
+static void permissions_write(struct auth_edit *edit, const struct auth_role *role,
                               const struct auth_permission *one, bool adds)
 {
     struct auth_permission *permissions = mem_xalloc((role->count + 1) * sizeof(*permissions));
@@ -618,7 +618,7 @@ static enum auth_refusal role_grant(struct auth *auth, struct batch *batch,
         return AUTH_REFUSED_NO_ROLE;
     if (role->count >= AUTH_PERMISSIONS_MAX && !has_interval(role, one))
         return AUTH_REFUSED_TOO_MANY_RIGHTS;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     permissions_write(&edit, role, one, true);
     return changed(&edit);
 }
@@ -631,7 +631,7 @@ static enum auth_refusal role_revoke(struct auth *auth, struct batch *batch,
         return AUTH_REFUSED_NO_ROLE;
     if (!has_interval(role, &change->permission))
         return AUTH_REFUSED_NOT_GRANTED;
-    struct edit edit = edit_begin(auth, batch);
+    struct auth_edit edit = edit_begin(auth, batch);
     permissions_write(&edit, role, &change->permission, false);
     return changed(&edit);
 }

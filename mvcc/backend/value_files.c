@@ -25,7 +25,7 @@
  * delays the flushes of the log less. */
 #define WRITE_BACK_BYTES ((uint64_t)MIB)
 
-struct open_file {
+struct value_file_handle {
     struct list link;
     uint64_t number;
     int fd;
@@ -43,7 +43,7 @@ struct value_files {
     int folder_fd;
 
     /* writing */
-    struct open_file *current; /* NULL: the next append creates one */
+    struct value_file_handle *current; /* NULL: the next append creates one */
     uint64_t size, written_back, next_number;
     struct value_extent end; /* as opened; files up to first_number may reach beyond it */
     uint64_t first_number;
@@ -134,17 +134,17 @@ enum err_code value_files_list(const char *folder, struct value_extent **ret, si
 
 /* ---- descriptors; the caller has the lock ---- */
 
-static struct open_file *find_open(struct value_files *files, uint64_t number)
+static struct value_file_handle *find_open(struct value_files *files, uint64_t number)
 {
     LIST_FOR_EACH(link, &files->open) {
-        struct open_file *file = container_of(link, struct open_file, link);
+        struct value_file_handle *file = container_of(link, struct value_file_handle, link);
         if (file->number == number)
             return file;
     }
     return NULL;
 }
 
-static void close_file(struct value_files *files, struct open_file *file)
+static void close_file(struct value_files *files, struct value_file_handle *file)
 {
     list_remove(&file->link);
     files->open_count--;
@@ -155,7 +155,7 @@ static void close_file(struct value_files *files, struct open_file *file)
 static bool close_least_used(struct value_files *files)
 {
     for (struct list *link = files->open.previous; link != &files->open; link = link->previous) {
-        struct open_file *file = container_of(link, struct open_file, link);
+        struct value_file_handle *file = container_of(link, struct value_file_handle, link);
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a closed file has left the list */
         if (!file->users && !file->is_dirty) {
             close_file(files, file);
@@ -166,7 +166,7 @@ static bool close_least_used(struct value_files *files)
 }
 
 /* NULL: see errno. */
-static struct open_file *open_file(struct value_files *files, uint64_t number, int flags)
+static struct value_file_handle *open_file(struct value_files *files, uint64_t number, int flags)
 {
     char name[VALUE_FILE_NAME_SIZE];
     int fd;
@@ -178,8 +178,8 @@ static struct open_file *open_file(struct value_files *files, uint64_t number, i
     while (fd < 0 && (errno == EMFILE || errno == ENFILE) && close_least_used(files));
     if (fd < 0)
         return NULL;
-    struct open_file *file = mem_xalloc(sizeof *file);
-    *file = (struct open_file){.number = number, .fd = fd};
+    struct value_file_handle *file = mem_xalloc(sizeof *file);
+    *file = (struct value_file_handle){.number = number, .fd = fd};
     list_push_front(&files->open, &file->link);
     files->open_count++;
     return file;
@@ -188,10 +188,10 @@ static struct open_file *open_file(struct value_files *files, uint64_t number, i
 /* ---- using a descriptor ---- */
 
 /* NULL: see errno. */
-static struct open_file *take_file(struct value_files *files, uint64_t number, int flags)
+static struct value_file_handle *take_file(struct value_files *files, uint64_t number, int flags)
 {
     pthread_mutex_lock(&files->lock);
-    struct open_file *file = flags & O_CREAT ? NULL : find_open(files, number);
+    struct value_file_handle *file = flags & O_CREAT ? NULL : find_open(files, number);
     if (file) {
         list_remove(&file->link);
         list_push_front(&files->open, &file->link);
@@ -207,7 +207,7 @@ static struct open_file *take_file(struct value_files *files, uint64_t number, i
     return file;
 }
 
-static void give_file(struct value_files *files, struct open_file *file)
+static void give_file(struct value_files *files, struct value_file_handle *file)
 {
     pthread_mutex_lock(&files->lock);
     file->users--;
@@ -218,7 +218,7 @@ static enum err_code delete_file(struct value_files *files, uint64_t number, str
 {
     char name[VALUE_FILE_NAME_SIZE];
     pthread_mutex_lock(&files->lock);
-    struct open_file *file = find_open(files, number);
+    struct value_file_handle *file = find_open(files, number);
     if (file && !file->users)
         close_file(files, file);
     pthread_mutex_unlock(&files->lock);
@@ -266,7 +266,7 @@ void value_files_close(struct value_files *files)
         (void)!value_files_delete(files, NULL); /* the next opening's pass finds what stays */
     for (struct list *link = files->open.next, *next; link != &files->open; link = next) {
         next = link->next;
-        close_file(files, container_of(link, struct open_file, link));
+        close_file(files, container_of(link, struct value_file_handle, link));
     }
     close(files->folder_fd);
     pthread_mutex_destroy(&files->sync_lock);
@@ -399,12 +399,12 @@ bool value_files_are_synced(const struct value_files *files)
 }
 
 /* Takes the lowest dirty file above a number, and marks it as clean. */
-static struct open_file *take_dirty_file(struct value_files *files, uint64_t after)
+static struct value_file_handle *take_dirty_file(struct value_files *files, uint64_t after)
 {
-    struct open_file *lowest = NULL;
+    struct value_file_handle *lowest = NULL;
     pthread_mutex_lock(&files->lock);
     LIST_FOR_EACH(link, &files->open) {
-        struct open_file *file = container_of(link, struct open_file, link);
+        struct value_file_handle *file = container_of(link, struct value_file_handle, link);
         if (file->is_dirty && file->number > after && (!lowest || file->number < lowest->number))
             lowest = file;
     }
@@ -420,7 +420,7 @@ static enum err_code sync_all(struct value_files *files, struct err *err)
 {
     enum err_code code = ERR_OK;
     uint64_t appends = files->appends, after = 0;
-    for (struct open_file *file; !code && (file = take_dirty_file(files, after));) {
+    for (struct value_file_handle *file; !code && (file = take_dirty_file(files, after));) {
         after = file->number;
         if (fdatasync(file->fd) != 0)
             code = fail_file(files, "sync", file->number, err);
@@ -496,7 +496,7 @@ static enum err_code read_value(struct value_files *files, int fd,
 enum err_code value_files_read(struct value_files *files, const struct value_pointer *pointer,
                                uint8_t *to, struct err *err)
 {
-    struct open_file *file = take_file(files, pointer->file, O_RDONLY);
+    struct value_file_handle *file = take_file(files, pointer->file, O_RDONLY);
     if (!file)
         return errno == ENOENT ? fail_damaged(files, pointer, "the file is missing", err)
                                : fail_file(files, "open", pointer->file, err);
@@ -530,7 +530,7 @@ bool value_files_read_run(struct value_files *files, struct value_run *run)
         parts[i] = (struct iovec){run->places[i], pointers[i].size};
         size += pointers[i].size;
     }
-    struct open_file *file = take_file(files, pointers[0].file, O_RDONLY);
+    struct value_file_handle *file = take_file(files, pointers[0].file, O_RDONLY);
     if (!file)
         return false;
     bool is_intact =

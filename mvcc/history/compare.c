@@ -28,7 +28,7 @@ struct stored {
     kv_rev changed; /* the highest revision of the parts that part_read has read, deleted or not */
 };
 
-struct comparer {
+struct tree_comparer {
     struct history_source source; /* its arena is cleared for each key */
     const struct tree_comparison *comparison;
     kv_rev revisions[SIDE_COUNT];
@@ -242,12 +242,12 @@ static bool is_same_version(const struct stored stored[SIDE_COUNT], enum key_par
                             stored[AFTER].parts[part].head.mod) == 0;
 }
 
-static void visit(struct comparer *comparer, const struct tree_pair *pair)
+static void visit(struct tree_comparer *comparer, const struct tree_pair *pair)
 {
     comparer->is_stopped = !comparer->visitor->visit(comparer->visitor, pair);
 }
 
-static enum err_code compare_key(struct comparer *comparer, struct bytes key,
+static enum err_code compare_key(struct tree_comparer *comparer, struct bytes key,
                                  const struct stored stored[SIDE_COUNT])
 {
     bool wants_links = comparer->comparison->wants_links;
@@ -350,10 +350,10 @@ enum err_code compare_parts(const struct history_source *source,
                             bool is_directory, struct tree_visitor *visitor)
 {
     struct arena scratch = {0};
-    struct comparer comparer = {.source = *source,
-                                .comparison = comparison,
-                                .revisions = {comparison->before, comparison->after},
-                                .visitor = visitor};
+    struct tree_comparer comparer = {.source = *source,
+                                     .comparison = comparison,
+                                     .revisions = {comparison->before, comparison->after},
+                                     .visitor = visitor};
     struct stored stored[SIDE_COUNT] = {0};
     comparer.source.arena = &scratch;
     enum err_code code =
@@ -379,7 +379,7 @@ struct candidates {
  *   - there are too many revisions, or too many changes in them;
  *   - wants_links also asks for files that have not changed;
  *   - the scope is one file, for which the walk reads only that file's keys. */
-static enum err_code candidates_gather(const struct comparer *comparer, struct candidates *ret)
+static enum err_code candidates_gather(const struct tree_comparer *comparer, struct candidates *ret)
 {
     const struct tree_comparison *comparison = comparer->comparison;
     kv_rev low = comparison->before < comparison->after ? comparison->before : comparison->after;
@@ -402,7 +402,8 @@ static enum err_code candidates_gather(const struct comparer *comparer, struct c
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-static enum err_code candidates_compare(struct comparer *comparer, struct candidates *candidates)
+static enum err_code candidates_compare(struct tree_comparer *comparer,
+                                        struct candidates *candidates)
 {
     const struct bytes *last = comparer->comparison->start_after;
     enum err_code code = ERR_OK;
@@ -423,21 +424,21 @@ static enum err_code candidates_compare(struct comparer *comparer, struct candid
 
 /* ---- walking both trees ---- */
 
-struct walk {
+struct part_walk {
     struct index_cursor cursor;
     int side;
     enum key_part part;
     struct bytes resume;
 };
 
-static struct bytes walk_key(const struct walk *walk)
+static struct bytes walk_key(const struct part_walk *walk)
 {
     return bytes_skip(index_cursor_key(&walk->cursor), part_prefix(walk->part).size);
 }
 
 /* Moves to the next key of the scope, and skips the one run of other keys that its interval can
  * contain (struct scope_interval). */
-static enum err_code walk_next(const struct comparer *comparer, struct walk *walk)
+static enum err_code walk_next(const struct tree_comparer *comparer, struct part_walk *walk)
 {
     enum err_code code = index_cursor_next(&walk->cursor, comparer->source.err);
     if (code || !walk->cursor.found ||
@@ -447,8 +448,8 @@ static enum err_code walk_next(const struct comparer *comparer, struct walk *wal
     return index_cursor_next(&walk->cursor, comparer->source.err);
 }
 
-static enum err_code walk_begin(const struct comparer *comparer, struct arena *arena,
-                                struct walk *walk)
+static enum err_code walk_begin(const struct tree_comparer *comparer, struct arena *arena,
+                                struct part_walk *walk)
 {
     const struct tree_comparison *comparison = comparer->comparison;
     struct scope_interval interval = scope_interval(&comparison->scope, walk->part, arena);
@@ -466,9 +467,9 @@ static enum err_code walk_begin(const struct comparer *comparer, struct arena *a
     return walk_next(comparer, walk);
 }
 
-static const struct walk *first_walk(const struct walk *walks, size_t count)
+static const struct part_walk *first_walk(const struct part_walk *walks, size_t count)
 {
-    const struct walk *first = NULL;
+    const struct part_walk *first = NULL;
     for (size_t i = 0; i < count; i++)
         if (walks[i].cursor.found &&
             (!first || bytes_compare(walk_key(&walks[i]), walk_key(first)) < 0))
@@ -476,15 +477,16 @@ static const struct walk *first_walk(const struct walk *walks, size_t count)
     return first;
 }
 
-static enum err_code walks_compare(struct comparer *comparer, struct walk *walks, size_t count)
+static enum err_code walks_compare(struct tree_comparer *comparer, struct part_walk *walks,
+                                   size_t count)
 {
-    const struct walk *first;
+    const struct part_walk *first;
     enum err_code code = ERR_OK;
     while (!code && !comparer->is_stopped && (first = first_walk(walks, count))) {
         struct stored stored[SIDE_COUNT] = {0};
         arena_clear(comparer->source.arena);
         struct bytes key = arena_copy(comparer->source.arena, walk_key(first));
-        for (struct walk *walk = walks; walk < walks + count && !code; walk++) {
+        for (struct part_walk *walk = walks; walk < walks + count && !code; walk++) {
             if (!walk->cursor.found || !bytes_equal(walk_key(walk), key))
                 continue;
             code = part_take(&comparer->source, &walk->cursor, walk->part, &stored[walk->side]);
@@ -497,16 +499,16 @@ static enum err_code walks_compare(struct comparer *comparer, struct walk *walks
     return code;
 }
 
-static enum err_code compare_by_walking(struct comparer *comparer)
+static enum err_code compare_by_walking(struct tree_comparer *comparer)
 {
-    struct walk walks[SIDE_COUNT * PART_COUNT];
+    struct part_walk walks[SIDE_COUNT * PART_COUNT];
     struct arena arena = {0};
     size_t count = 0;
     enum err_code code = ERR_OK;
     for (int side = comparer->revisions[BEFORE] ? BEFORE : AFTER; side < SIDE_COUNT; side++) {
         for (enum key_part part = PART_VALUE;
              part < scope_part_count(&comparer->comparison->scope) && !code; part++) {
-            walks[count] = (struct walk){.side = side, .part = part};
+            walks[count] = (struct part_walk){.side = side, .part = part};
             code = walk_begin(comparer, &arena, &walks[count++]);
         }
     }
@@ -523,10 +525,10 @@ enum err_code compare_trees(const struct history_source *source,
 {
     struct arena scratch = {0};
     struct candidates candidates = {0};
-    struct comparer comparer = {.source = *source,
-                                .comparison = comparison,
-                                .revisions = {comparison->before, comparison->after},
-                                .visitor = visitor};
+    struct tree_comparer comparer = {.source = *source,
+                                     .comparison = comparison,
+                                     .revisions = {comparison->before, comparison->after},
+                                     .visitor = visitor};
     comparer.source.arena = &scratch;
     enum err_code code = candidates_gather(&comparer, &candidates);
     if (!code)

@@ -280,26 +280,26 @@ static bool find_wanted(struct search *search, struct bytes key, struct bytes *r
 }
 
 /* The position in column k, where the versions of each key follow each other, newest first. */
-struct walk {
+struct search_walk {
     struct view_iterator *rows;
     struct buf key, next_key, row;
     struct revision last; /* the last version of key that was passed; zeros: none */
 };
 
-static void walk_seek(struct walk *walk, struct bytes key, struct revision revision)
+static void walk_seek(struct search_walk *walk, struct bytes key, struct revision revision)
 {
     buf_clear(&walk->row);
     index_key_append(&walk->row, key, revision);
     view_iterator_seek(walk->rows, buf_bytes(&walk->row));
 }
 
-static void walk_seek_key(struct walk *walk, struct bytes key)
+static void walk_seek_key(struct search_walk *walk, struct bytes key)
 {
     walk_seek(walk, key, (struct revision){KV_PIN_BASE - 1, REVISION_SUB_MAX});
 }
 
 /* Searches the row at the position of walk, and moves on. */
-static enum err_code take_row(struct search *search, struct walk *walk, bool *ret_has_ended)
+static enum err_code take_row(struct search *search, struct search_walk *walk, bool *ret_has_ended)
 {
     const struct history_source *source = search->source;
     struct bytes value, wanted;
@@ -340,7 +340,8 @@ static enum err_code take_row(struct search *search, struct walk *walk, bool *re
 
 /* ---- pages ---- */
 
-static enum err_code bookmark_decode(struct search *search, struct bytes from, struct walk *ret)
+static enum err_code bookmark_decode(struct search *search, struct bytes from,
+                                     struct search_walk *ret)
 {
     struct cursor cursor = cursor_of(from);
     buf_assign(&ret->key, cursor_take(&cursor, cursor_varint(&cursor)));
@@ -355,7 +356,8 @@ static enum err_code bookmark_decode(struct search *search, struct bytes from, s
     return ERR_OK;
 }
 
-static void bookmark_encode(const struct search *search, const struct walk *walk, struct buf *ret)
+static void bookmark_encode(const struct search *search, const struct search_walk *walk,
+                            struct buf *ret)
 {
     buf_append_varint(ret, walk->key.size);
     buf_append(ret, buf_bytes(&walk->key));
@@ -371,7 +373,7 @@ static void bookmark_encode(const struct search *search, const struct walk *walk
 static enum err_code search_page(struct search *search, struct bytes bookmark,
                                  struct buf *ret_bookmark)
 {
-    struct walk walk = {.rows = view_iterator_new(search->source->view)};
+    struct search_walk walk = {.rows = view_iterator_new(search->source->view)};
     enum err_code code = bookmark.size ? bookmark_decode(search, bookmark, &walk)
                                        : erasure_paths_check(search->source, &search->paths);
     bool has_ended = false;

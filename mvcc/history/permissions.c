@@ -4,7 +4,7 @@
 #include "proto/xattr.h"
 
 /* One version of a record. Without a record, it is all zero but for the revision. */
-struct record {
+struct permission_record {
     kv_rev revision;
     kv_rev life; /* the create revision of the file's value */
     struct meta meta;
@@ -23,14 +23,14 @@ struct search {
 
 /* Reads the version under the iterator and steps to the next older one. After the oldest, the
  * revision of ret is 0. */
-static enum err_code read_record(struct search *search, struct record *ret)
+static enum err_code read_record(struct search *search, struct permission_record *ret)
 {
     const struct history_source *source = search->source;
     struct bytes rows = bytes_of(search->row_key.data, search->row_key.size - REVISION_SIZE), value;
     struct buf key = {0};
     struct head head;
     struct meta meta;
-    *ret = (struct record){0};
+    *ret = (struct permission_record){0};
     if (!view_iterator_valid(search->iterator) ||
         !bytes_starts_with(view_iterator_key(search->iterator), rows))
         return view_iterator_status(search->iterator, source->err);
@@ -89,8 +89,8 @@ static void add_change(struct search *search, struct bytes before, struct bytes 
 /* Adds the change between two consecutive versions of the record, if it matters (permissions.h). A
  * record that was written together with the file's creation is no change. A file that gets its
  * first record later had the default permissions. */
-static enum err_code compare_records(struct search *search, const struct record *older,
-                                     const struct record *newer)
+static enum err_code compare_records(struct search *search, const struct permission_record *older,
+                                     const struct permission_record *newer)
 {
     if (!newer->life || newer->life >= newer->revision)
         return ERR_OK;
@@ -121,7 +121,7 @@ enum err_code permissions_find_changes(const struct history_source *source, stru
         return ERR_OK;
     struct search search = {
         .source = source, .key = key, .iterator = view_iterator_new(source->view), .name = name};
-    struct record newer, older;
+    struct permission_record newer, older;
     search.record_key = part_key(PART_RECORD, key, &search.arena);
     index_key_append(&search.row_key, search.record_key,
                      (struct revision){until, REVISION_SUB_MAX});

@@ -90,7 +90,7 @@ static bool kept_needs(const struct plan_paths *kept, const struct tree_pair *pa
 
 /* ---- obstacles ---- */
 
-void plan_add_obstacle(const struct history_source *source, struct plan *plan,
+void plan_add_obstacle(const struct history_source *source, struct history_plan *plan,
                        const struct tree_pair *pair, enum history_obstacle obstacle)
 {
     if (plan->obstacle_count == plan->obstacle_capacity) {
@@ -122,7 +122,7 @@ static int by_path_and_obstacle(const void *left, const void *right)
     return order ? order : (int)a->obstacle - (int)b->obstacle;
 }
 
-void plan_sort_obstacles(struct plan *plan)
+void plan_sort_obstacles(struct history_plan *plan)
 {
     struct history_difference *all = plan->obstacles;
     size_t kept = 0;
@@ -183,7 +183,7 @@ static enum err_code check_content(const struct history_source *source,
 /* ---- skipped keys ---- */
 
 /* Drops the steps that would delete a folder above a skipped key. */
-static void keep_folders_of_skipped(const struct history_source *source, struct plan *plan)
+static void keep_folders_of_skipped(const struct history_source *source, struct history_plan *plan)
 {
     struct plan_paths kept = {
         .items = ARENA_NEW_ARRAY(source->arena, struct history_edit, plan->obstacle_count)};
@@ -203,7 +203,7 @@ struct gatherer {
     struct tree_visitor visitor;
     const struct history_source *source;
     const struct history_change *change;
-    struct plan *plan;
+    struct history_plan *plan;
     enum err_code code;     /* of the visitor */
     struct plan_paths kept; /* what a restore leaves as it is */
     struct buf steps;       /* of struct plan_step * */
@@ -302,7 +302,7 @@ enum err_code plan_too_many_keys(const struct history_source *source)
 static enum err_code gather_all(const struct history_source *source,
                                 const struct history_change *change,
                                 struct tree_comparison comparison, bool has_parents,
-                                struct plan_paths kept, struct plan *ret)
+                                struct plan_paths kept, struct history_plan *ret)
 {
     struct gatherer gatherer = {
         .visitor = {gather}, .source = source, .change = change, .plan = ret, .kept = kept};
@@ -366,7 +366,7 @@ static int by_source_group(const void *left, const void *right)
 }
 
 /* Returns the number of steps from first on that are in one group. */
-static uint32_t group_size(const struct plan *plan, size_t first,
+static uint32_t group_size(const struct history_plan *plan, size_t first,
                            uint64_t (*group_of)(const struct tree_pair *))
 {
     uint64_t group = group_of(&plan->steps[first]->pair);
@@ -376,7 +376,7 @@ static uint32_t group_size(const struct plan *plan, size_t first,
     return (uint32_t)(end - first);
 }
 
-static void count_current_names(struct plan *plan)
+static void count_current_names(struct history_plan *plan)
 {
     qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_current_group);
     for (size_t first = 0; first < plan->count;) {
@@ -415,7 +415,7 @@ static void decide_group(struct plan_step **steps, uint32_t size)
     }
 }
 
-static void decide_groups(struct plan *plan)
+static void decide_groups(struct history_plan *plan)
 {
     count_current_names(plan);
     qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_source_group);
@@ -430,7 +430,7 @@ static void decide_groups(struct plan *plan)
 
 /* A folder that is equal but lacks its record gets it only along with other changes, which may
  * delete the last key that keeps it. */
-static void drop_equal(struct plan *plan)
+static void drop_equal(struct history_plan *plan)
 {
     size_t kept = 0, differing = 0;
     for (size_t i = 0; i < plan->count; i++) {
@@ -491,7 +491,8 @@ enum err_code plan_check_bytes(const struct history_source *source, uint64_t byt
                          bytes, source->settings.rename_bytes_max);
 }
 
-const struct plan_step *plan_find_step(const struct plan *plan, struct bytes key, bool is_directory)
+const struct plan_step *plan_find_step(const struct history_plan *plan, struct bytes key,
+                                       bool is_directory)
 {
     const struct plan_step step = {.pair = {.key = key, .is_directory = is_directory}};
     const struct plan_step *wanted = &step;
@@ -502,7 +503,7 @@ const struct plan_step *plan_find_step(const struct plan *plan, struct bytes key
     return found ? *found : NULL;
 }
 
-enum err_code plan_measure(const struct history_source *source, struct plan *plan)
+enum err_code plan_measure(const struct history_source *source, struct history_plan *plan)
 {
     for (size_t i = 0; i < plan->count; i++) {
         enum err_code code = check_content(source, plan->steps[i]);
@@ -516,7 +517,7 @@ enum err_code plan_measure(const struct history_source *source, struct plan *pla
     return plan_check_bytes(source, plan->bytes);
 }
 
-static enum err_code finish(const struct history_source *source, struct plan *plan)
+static enum err_code finish(const struct history_source *source, struct history_plan *plan)
 {
     qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_key);
     return plan->count > source->settings.rename_keys_max ? plan_too_many_keys(source)
@@ -569,9 +570,9 @@ enum err_code plan_check_unchanged(const struct history_source *source, struct h
 
 /* Checks the source, and finds what it has at the key. The root of all keys always exists. */
 static enum err_code begin(const struct history_source *source, const struct history_change *change,
-                           struct kv_name *ret_name, struct plan *ret)
+                           struct kv_name *ret_name, struct history_plan *ret)
 {
-    *ret = (struct plan){0};
+    *ret = (struct history_plan){0};
     *ret_name = (struct kv_name){.is_directory = true};
     enum err_code code = pins_check_source(source, &change->scope, change->revision, &ret->source);
     if (code || change->scope.kind == HISTORY_EVERYTHING)
@@ -580,7 +581,7 @@ static enum err_code begin(const struct history_source *source, const struct his
 }
 
 enum err_code plan_restore(const struct history_source *source, const struct history_change *change,
-                           struct plan *ret)
+                           struct history_plan *ret)
 {
     struct tree_comparison comparison = {
         .scope = change->scope, .before = source->newest, .after = change->revision};
@@ -623,7 +624,7 @@ static enum err_code check_parents(const struct history_source *source, struct h
 
 static enum err_code gather_edits(const struct history_source *source,
                                   const struct history_change *change, struct bytes edits,
-                                  struct plan *ret)
+                                  struct history_plan *ret)
 {
     struct cursor cursor;
     struct history_edit edit;
@@ -644,10 +645,10 @@ static enum err_code gather_edits(const struct history_source *source,
 }
 
 enum err_code plan_publish(const struct history_source *source, const struct history_change *change,
-                           struct plan *ret)
+                           struct history_plan *ret)
 {
     struct bytes edits;
-    *ret = (struct plan){0};
+    *ret = (struct history_plan){0};
     enum err_code code = check_unchanged(source, change, (struct plan_paths){0});
     if (!code)
         code = check_parents(source, change->scope);
@@ -659,7 +660,7 @@ enum err_code plan_publish(const struct history_source *source, const struct his
 }
 
 enum err_code plan_pin(const struct history_source *source, const struct history_change *change,
-                       struct plan *ret)
+                       struct history_plan *ret)
 {
     struct tree_comparison comparison = {.scope = change->scope, .after = change->revision};
     struct kv_name name;

@@ -24,7 +24,7 @@ struct plan_step {
     bool is_implied;      /* the step of another name writes this one too */
 };
 
-struct plan {
+struct history_plan {
     struct history_pin source; /* see pins_check_source */
     struct plan_step **steps;  /* in the order of keys */
     size_t count;
@@ -38,12 +38,12 @@ struct plan {
 };
 
 enum err_code plan_restore(const struct history_source *source, const struct history_change *change,
-                           struct plan *ret) MUST_USE;
+                           struct history_plan *ret) MUST_USE;
 enum err_code plan_publish(const struct history_source *source, const struct history_change *change,
-                           struct plan *ret) MUST_USE;
+                           struct history_plan *ret) MUST_USE;
 /* change->revision is not 0. */
 enum err_code plan_pin(const struct history_source *source, const struct history_change *change,
-                       struct plan *ret) MUST_USE;
+                       struct history_plan *ret) MUST_USE;
 
 /* Returns CONFLICT if scope is not as it was at the revision since. */
 enum err_code plan_check_unchanged(const struct history_source *source, struct history_scope scope,
@@ -67,15 +67,15 @@ enum err_code plan_paths_load(const struct history_source *source, struct bytes 
 bool plan_paths_contain(const struct plan_paths *paths, struct bytes key, bool is_directory);
 
 /* Returns the step of a file or folder, or NULL. The steps must be in the order of keys. */
-const struct plan_step *plan_find_step(const struct plan *plan, struct bytes key,
+const struct plan_step *plan_find_step(const struct history_plan *plan, struct bytes key,
                                        bool is_directory);
 /* Adds a copy of pair. */
-void plan_add_obstacle(const struct history_source *source, struct plan *plan,
+void plan_add_obstacle(const struct history_source *source, struct history_plan *plan,
                        const struct tree_pair *pair, enum history_obstacle obstacle);
 /* Also leaves only the first kind of obstacle for each path. */
-void plan_sort_obstacles(struct plan *plan);
+void plan_sort_obstacles(struct history_plan *plan);
 /* Sets bytes and creates. TOO_WIDE as plan_check_bytes; COMPACTED: a step needs erased content. */
-enum err_code plan_measure(const struct history_source *source, struct plan *plan) MUST_USE;
+enum err_code plan_measure(const struct history_source *source, struct history_plan *plan) MUST_USE;
 /* Returns TOO_WIDE. */
 enum err_code plan_too_many_keys(const struct history_source *source) MUST_USE;
 

@@ -410,7 +410,7 @@ static enum err_code run_plan(const struct history_source *source,
                                     .undone = query->undone,
                                     .skips_leases = true,
                                     .skips_erased = query->want_obstacles};
-    struct plan plan;
+    struct history_plan plan;
     enum err_code code =
         is_undo ? undo_plan(source, &change, &plan) : plan_restore(source, &change, &plan);
     if (code)
@@ -434,7 +434,7 @@ static enum err_code run_pin_plan(const struct history_source *source,
     struct history_change change = {.action = HISTORY_PIN,
                                     .scope = query->scope,
                                     .revision = query->revision ? query->revision : source->newest};
-    struct plan plan;
+    struct history_plan plan;
     return plan_pin(source, &change, &plan);
 }
 

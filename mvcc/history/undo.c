@@ -37,7 +37,7 @@ struct touch {
     bool is_of_rename; /* the note of the revision has a rename of selected names */
 };
 
-struct undo {
+struct undo_planner {
     const struct history_source *source;
     struct history_source scratch; /* its arena is cleared for each path */
     struct history_scope scope;
@@ -50,14 +50,14 @@ struct undo {
     struct buf leftovers;  /* of struct plan_step *: they delete swap files with their folders */
     kv_rev noted, renamed; /* the last revision whose note was read, and that had a rename */
     uint64_t counts[2][2]; /* of steps, by is_directory and whether they delete */
-    struct plan *plan;
+    struct history_plan *plan;
 };
 
 /* ---- what the revisions have touched ---- */
 
 /* Returns true if the undo covers a path: it is in the scope, or in undo->paths. An entry there
  * with is_directory selects only that folder, and any other entry the whole tree at its key. */
-static bool is_selected(const struct undo *undo, const struct touch *touch)
+static bool is_selected(const struct undo_planner *undo, const struct touch *touch)
 {
     if (history_scope_contains(&undo->scope, touch->key))
         return touch->is_directory ? undo->scope.kind != HISTORY_FILE : true;
@@ -70,12 +70,12 @@ static bool is_selected(const struct undo *undo, const struct touch *touch)
     return false;
 }
 
-static bool is_tree_selected(const struct undo *undo, struct bytes key)
+static bool is_tree_selected(const struct undo_planner *undo, struct bytes key)
 {
     return is_selected(undo, &(struct touch){.key = key});
 }
 
-static enum err_code add_renames(struct undo *undo, kv_rev revision)
+static enum err_code add_renames(struct undo_planner *undo, kv_rev revision)
 {
     struct note note = {0};
     struct history_point point = {.revision = revision};
@@ -97,7 +97,7 @@ static enum err_code add_renames(struct undo *undo, kv_rev revision)
     return ERR_OK;
 }
 
-static enum err_code add_touch(struct undo *undo, const struct change_row *row)
+static enum err_code add_touch(struct undo_planner *undo, const struct change_row *row)
 {
     struct touch touch = {.is_directory = bytes_starts_with(row->key, part_prefix(PART_DIRECTORY)),
                           .revision = row->revision.main};
@@ -112,7 +112,7 @@ static enum err_code add_touch(struct undo *undo, const struct change_row *row)
     return code;
 }
 
-static enum err_code gather_run(struct undo *undo, struct revision_run run, uint64_t *seen)
+static enum err_code gather_run(struct undo_planner *undo, struct revision_run run, uint64_t *seen)
 {
     const struct history_source *source = &undo->scratch;
     uint64_t limit = source->settings.rename_keys_max;
@@ -146,7 +146,7 @@ static int by_path_and_revision(const void *left, const void *right)
     return order ? order : (a->revision > b->revision) - (a->revision < b->revision);
 }
 
-static enum err_code gather_touches(struct undo *undo, struct bytes revisions)
+static enum err_code gather_touches(struct undo_planner *undo, struct bytes revisions)
 {
     struct cursor set = cursor_of(revisions);
     struct revision_run run = {0};
@@ -196,7 +196,7 @@ static bool is_moved(const struct ends *ends, struct bytes key)
 
 /* Plans the reverse of the renames if that is possible, and then drops the touches that it undoes.
  */
-static enum err_code plan_renames(struct undo *undo)
+static enum err_code plan_renames(struct undo_planner *undo)
 {
     const struct undo_rename *renames = (const void *)undo->renames.data;
     struct touch *touches = (void *)undo->touches.data;
@@ -229,7 +229,7 @@ static enum err_code plan_renames(struct undo *undo)
 /* ---- one file or folder ---- */
 
 /* Returns true for an editor's swap file, unless the user has named it in the command. */
-static bool is_swap_file(const struct undo *undo, const struct tree_pair *pair)
+static bool is_swap_file(const struct undo_planner *undo, const struct tree_pair *pair)
 {
     return !pair->is_directory && temp_name_is_swap(pair->key) &&
            !bytes_equal(pair->key, undo->scope.key) &&
@@ -241,16 +241,17 @@ struct states {
     struct tree_side base, result, current;
 };
 
-static enum err_code side_at(const struct undo *undo, const struct touch *path, kv_rev revision,
-                             struct tree_side *ret)
+static enum err_code side_at(const struct undo_planner *undo, const struct touch *path,
+                             kv_rev revision, struct tree_side *ret)
 {
     return tree_side_at(&undo->scratch, path->key, revision, path->is_directory, ret);
 }
 
 /* Times and link counts are ignored: an undo does not restore the first, and the second follow from
  * other names. */
-static enum err_code differ(const struct undo *undo, struct bytes key, const struct tree_side *left,
-                            const struct tree_side *right, unsigned *ret)
+static enum err_code differ(const struct undo_planner *undo, struct bytes key,
+                            const struct tree_side *left, const struct tree_side *right,
+                            unsigned *ret)
 {
     enum err_code code = compare_sides(&undo->scratch, key, left, key, right, ret);
     *ret &= ~(unsigned)(HISTORY_MTIME | HISTORY_LINKS);
@@ -268,8 +269,8 @@ static unsigned relinked(const struct tree_side *left, const struct tree_side *r
 }
 
 /* Finds whether a stored key of path has a version after path->revision, up to until. */
-static enum err_code was_written(const struct undo *undo, const struct touch *path, kv_rev until,
-                                 bool *ret)
+static enum err_code was_written(const struct undo_planner *undo, const struct touch *path,
+                                 kv_rev until, bool *ret)
 {
     const struct history_source *source = &undo->scratch;
     enum key_part end = path->is_directory ? PART_COUNT : PART_DIRECTORY;
@@ -287,7 +288,7 @@ static enum err_code was_written(const struct undo *undo, const struct touch *pa
 }
 
 /* Finds whether others have changed the path between two of its touches. */
-static enum err_code find_interruption(const struct undo *undo, const struct touch *touches,
+static enum err_code find_interruption(const struct undo_planner *undo, const struct touch *touches,
                                        size_t count, bool *ret)
 {
     enum err_code code = ERR_OK;
@@ -313,7 +314,7 @@ static enum err_code find_interruption(const struct undo *undo, const struct tou
 /* Reads the base, which is the state of path before first, the revision of its first touch, and the
  * current state. A folder without a record exists only through the keys below it, which earlier
  * revisions of the undo may have created or deleted. So it is read before all of the revisions. */
-static enum err_code read_ends(const struct undo *undo, kv_rev first, struct states *states)
+static enum err_code read_ends(const struct undo_planner *undo, kv_rev first, struct states *states)
 {
     const struct touch *path = &states->path;
     struct tree_comparison ends = {.before = first - 1, .after = undo->source->newest};
@@ -330,7 +331,8 @@ static enum err_code read_ends(const struct undo *undo, kv_rev first, struct sta
     return code;
 }
 
-static enum err_code read_states(const struct undo *undo, kv_rev first, struct states *states)
+static enum err_code read_states(const struct undo_planner *undo, kv_rev first,
+                                 struct states *states)
 {
     const struct touch *path = &states->path;
     enum err_code code = read_ends(undo, first, states);
@@ -372,7 +374,7 @@ static struct tree_side merge(const struct states *states, unsigned kept)
     return side;
 }
 
-static enum err_code add_step(struct undo *undo, const struct tree_pair *pair,
+static enum err_code add_step(struct undo_planner *undo, const struct tree_pair *pair,
                               const struct states *states, kv_rev first)
 {
     struct plan_step *step = ARENA_NEW(undo->source->arena, struct plan_step);
@@ -397,7 +399,7 @@ static enum err_code add_step(struct undo *undo, const struct tree_pair *pair,
  *
  * The parts with own changes go back to the base. It is an overlap if others have changed such a
  * part too, unless it equals the base again. */
-static enum err_code decide(const struct undo *undo, const struct states *states,
+static enum err_code decide(const struct undo_planner *undo, const struct states *states,
                             struct tree_pair *pair, enum history_obstacle *ret_obstacle)
 {
     unsigned own = 0, others = 0, remaining = 0;
@@ -427,7 +429,8 @@ static enum err_code decide(const struct undo *undo, const struct states *states
 
 /* Finds whether a rename has taken away what the revisions created at the path. It then still
  * exists, under a name that is not theirs to change. */
-static enum err_code was_moved_away(const struct undo *undo, const struct states *states, bool *ret)
+static enum err_code was_moved_away(const struct undo_planner *undo, const struct states *states,
+                                    bool *ret)
 {
     const struct history_source *source = &undo->scratch;
     const struct touch *path = &states->path;
@@ -456,7 +459,7 @@ static enum err_code was_moved_away(const struct undo *undo, const struct states
     return ERR_OK;
 }
 
-static enum err_code plan_path(struct undo *undo, const struct touch *touches, size_t count)
+static enum err_code plan_path(struct undo_planner *undo, const struct touch *touches, size_t count)
 {
     struct states states = {.path = touches[count - 1]};
     enum history_obstacle obstacle = HISTORY_NO_OBSTACLE;
@@ -486,7 +489,7 @@ static enum err_code plan_path(struct undo *undo, const struct touch *touches, s
                                              : add_step(undo, &pair, &states, touches[0].revision);
 }
 
-static enum err_code plan_paths(struct undo *undo)
+static enum err_code plan_paths(struct undo_planner *undo)
 {
     const struct touch *touches = (const void *)undo->touches.data;
     size_t count = undo->touches.size / sizeof *touches;
@@ -502,13 +505,13 @@ static enum err_code plan_paths(struct undo *undo)
 
 /* ---- the tree around the steps ---- */
 
-static bool deletes(const struct undo *undo, struct bytes key, bool is_directory)
+static bool deletes(const struct undo_planner *undo, struct bytes key, bool is_directory)
 {
     const struct plan_step *step = plan_find_step(undo->plan, key, is_directory);
     return step && !step->pair.after.state.exists;
 }
 
-static void report(struct undo *undo, struct bytes key, bool is_directory,
+static void report(struct undo_planner *undo, struct bytes key, bool is_directory,
                    enum history_obstacle obstacle)
 {
     plan_add_obstacle(undo->source, undo->plan,
@@ -517,12 +520,12 @@ static void report(struct undo *undo, struct bytes key, bool is_directory,
 
 struct emptiness_check {
     struct tree_visitor visitor;
-    struct undo *undo;
+    struct undo_planner *undo;
     struct bytes folder;
     size_t found;
 };
 
-static void add_leftover(struct undo *undo, const struct tree_pair *listed)
+static void add_leftover(struct undo_planner *undo, const struct tree_pair *listed)
 {
     struct plan_step *step = ARENA_NEW(undo->source->arena, struct plan_step);
     struct tree_pair pair = {
@@ -542,9 +545,9 @@ static int by_step_path(const void *left, const void *right)
 
 /* Adds the deletions of swap files to the steps, in the order of keys. If such a file has a step
  * already, the deletion sorts first and replaces it. */
-static void merge_leftovers(struct undo *undo)
+static void merge_leftovers(struct undo_planner *undo)
 {
-    struct plan *plan = undo->plan;
+    struct history_plan *plan = undo->plan;
     size_t size = sizeof(struct plan_step *);
     if (!undo->leftovers.size)
         return;
@@ -575,7 +578,7 @@ static bool check_remainder(struct tree_visitor *visitor, const struct tree_pair
 }
 
 /* Reports all that would stay below the folder at key as in the way, except for swap files. */
-static enum err_code check_emptied(struct undo *undo, struct bytes key)
+static enum err_code check_emptied(struct undo_planner *undo, struct bytes key)
 {
     struct history_scope parent = history_parent_of(key);
     struct emptiness_check check = {{check_remainder}, undo, key, 0};
@@ -592,7 +595,7 @@ static bool has_kind(const struct kv_name *name, bool is_directory)
 
 /* A file must not appear where a folder is now, or a folder where a file is, unless the key was
  * both before the command. */
-static enum err_code check_kind(struct undo *undo, struct bytes key, bool is_directory)
+static enum err_code check_kind(struct undo_planner *undo, struct bytes key, bool is_directory)
 {
     struct kv_name name;
     struct tree_side folder = {0};
@@ -611,7 +614,7 @@ static enum err_code check_kind(struct undo *undo, struct bytes key, bool is_dir
 }
 
 /* A missing folder is an overlap, unless it only existed through the keys below it. */
-static enum err_code check_parents(struct undo *undo, const struct plan_step *step)
+static enum err_code check_parents(struct undo_planner *undo, const struct plan_step *step)
 {
     enum err_code code = ERR_OK;
     for (struct history_scope folder = history_parent_of(step->pair.key); folder.key.size && !code;
@@ -633,7 +636,7 @@ static enum err_code check_parents(struct undo *undo, const struct plan_step *st
     return code;
 }
 
-static enum err_code check_tree(struct undo *undo)
+static enum err_code check_tree(struct undo_planner *undo)
 {
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < undo->plan->count && !code; i++) {
@@ -662,10 +665,11 @@ static enum err_code check_revisions(const struct history_source *source, struct
 }
 
 enum err_code undo_plan(const struct history_source *source, const struct history_change *change,
-                        struct plan *ret)
+                        struct history_plan *ret)
 {
     struct arena scratch = {0};
-    struct undo undo = {.source = source, .scratch = *source, .scope = change->scope, .plan = ret};
+    struct undo_planner undo = {
+        .source = source, .scratch = *source, .scope = change->scope, .plan = ret};
     struct revision_run all = revision_set_bounds(change->undone);
     struct view view = *source->view;
     struct view_iterator *spare;
@@ -674,7 +678,7 @@ enum err_code undo_plan(const struct history_source *source, const struct histor
     undo.scratch.view = &view;
     undo.first = all.first;
     undo.scratch.arena = &scratch;
-    *ret = (struct plan){.source.source = all.last};
+    *ret = (struct history_plan){.source.source = all.last};
     enum err_code code = check_revisions(source, all);
     if (!code)
         code = plan_paths_load(source, change->edits, &undo.paths);
@@ -698,7 +702,7 @@ enum err_code undo_plan(const struct history_source *source, const struct histor
     return code ? code : plan_measure(source, ret);
 }
 
-enum err_code undo_check_overlaps(const struct plan *plan, struct err *err)
+enum err_code undo_check_overlaps(const struct history_plan *plan, struct err *err)
 {
     for (size_t i = 0; i < plan->obstacle_count; i++) {
         const struct history_difference *found = &plan->obstacles[i];

@@ -26,9 +26,9 @@
 /* An overlap is no error here: it is one of ret->obstacles, and then the plan must not be written.
  */
 enum err_code undo_plan(const struct history_source *source, const struct history_change *change,
-                        struct plan *ret) MUST_USE;
+                        struct history_plan *ret) MUST_USE;
 /* Returns CONFLICT if the plan has an overlap. */
-enum err_code undo_check_overlaps(const struct plan *plan, struct err *err) MUST_USE;
+enum err_code undo_check_overlaps(const struct history_plan *plan, struct err *err) MUST_USE;
 
 /* ---- between undo.c, undo_links.c and undo_moves.c ---- */
 
@@ -41,11 +41,13 @@ struct undo_rename {
  * old name that is taken. Appends the keys of the files that they replaced, as struct bytes in
  * order. If it sets *ret_is_planned to false, it has done none of this. */
 enum err_code undo_plan_moves(const struct history_source *source,
-                              const struct undo_rename *renames, size_t count, struct plan *plan,
-                              struct buf *ret_replaced, bool *ret_is_planned) MUST_USE;
+                              const struct undo_rename *renames, size_t count,
+                              struct history_plan *plan, struct buf *ret_replaced,
+                              bool *ret_is_planned) MUST_USE;
 
 /* Decides which files the steps write in place, and which hard links they get. The steps are in the
  * order of keys, before and afterwards. */
-enum err_code undo_decide_links(const struct history_source *source, struct plan *plan) MUST_USE;
+enum err_code undo_decide_links(const struct history_source *source,
+                                struct history_plan *plan) MUST_USE;
 
 #endif

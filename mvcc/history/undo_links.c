@@ -35,7 +35,7 @@ static int by_file(const void *left, const void *right)
 }
 
 /* Reports an overlap unless step gives its name the state that key has in side. */
-static enum err_code require_state(const struct history_source *source, struct plan *plan,
+static enum err_code require_state(const struct history_source *source, struct history_plan *plan,
                                    const struct plan_step *step, struct bytes key,
                                    const struct tree_side *side)
 {
@@ -53,8 +53,9 @@ static enum err_code require_state(const struct history_source *source, struct p
 
 /* Finds a name of the file that the plan neither deletes nor replaces, and its state afterwards.
  * ret->state.exists is false if there is none. */
-static enum err_code find_survivor(const struct history_source *source, const struct plan *plan,
-                                   uint64_t file_id, struct bytes *ret_key, struct tree_side *ret)
+static enum err_code find_survivor(const struct history_source *source,
+                                   const struct history_plan *plan, uint64_t file_id,
+                                   struct bytes *ret_key, struct tree_side *ret)
 {
     struct bytes *names;
     uint32_t count;
@@ -92,8 +93,8 @@ static bool has_several_values(struct group group)
 
 /* Decides about names that are created again. They join their old file if it survives, and else
  * form a new one. All of them must get the same state, or it is an overlap. */
-static enum err_code decide_returning(const struct history_source *source, struct plan *plan,
-                                      struct group group)
+static enum err_code decide_returning(const struct history_source *source,
+                                      struct history_plan *plan, struct group group)
 {
     struct plan_step *first = group.steps[0];
     struct bytes key = BYTES_EMPTY;
@@ -116,7 +117,7 @@ static enum err_code decide_returning(const struct history_source *source, struc
     return code;
 }
 
-static enum err_code decide_in_place(const struct history_source *source, struct plan *plan,
+static enum err_code decide_in_place(const struct history_source *source, struct history_plan *plan,
                                      struct group group)
 {
     struct plan_step *first = group.steps[0];
@@ -138,7 +139,7 @@ static void prefer_in_place(struct plan_step *step)
                          !pair->before.state.meta.links && !(pair->aspects & HISTORY_TYPE);
 }
 
-enum err_code undo_decide_links(const struct history_source *source, struct plan *plan)
+enum err_code undo_decide_links(const struct history_source *source, struct history_plan *plan)
 {
     struct plan_step **files = ARENA_NEW_ARRAY(source->arena, struct plan_step *, plan->count + 1);
     size_t count = 0;

@@ -7,7 +7,7 @@
 
 #define LOOK_BACK_MAX 64 /* moves among which a rename may continue one */
 
-struct move {
+struct undone_move {
     struct bytes origin, place; /* its name before the revisions; its name after them */
     kv_rev first;               /* the revision of its first rename */
     kv_rev last;
@@ -17,16 +17,16 @@ struct move {
     bool replaces;    /* its last rename has removed what had that name */
 };
 
-struct moves {
+struct undone_moves {
     const struct history_source *source;
-    struct move *items;
+    struct undone_move *items;
     size_t count;
-    struct move **by_origin, **by_place;
+    struct undone_move **by_origin, **by_place;
     bool is_possible;
 };
 
 /* Finds the folder at key, or else the file. A key that is both cannot be moved back. */
-static enum err_code read_name(struct moves *moves, struct bytes key, kv_rev revision,
+static enum err_code read_name(struct undone_moves *moves, struct bytes key, kv_rev revision,
                                struct tree_side *ret, bool *ret_is_directory)
 {
     struct kv_name name;
@@ -38,7 +38,8 @@ static enum err_code read_name(struct moves *moves, struct bytes key, kv_rev rev
     return tree_side_at(moves->source, key, revision, name.is_directory, ret);
 }
 
-static enum err_code is_taken(struct moves *moves, struct bytes key, kv_rev revision, bool *ret)
+static enum err_code is_taken(struct undone_moves *moves, struct bytes key, kv_rev revision,
+                              bool *ret)
 {
     struct kv_name name;
     enum err_code code = tree_name_at(moves->source, key, revision, &name);
@@ -48,34 +49,35 @@ static enum err_code is_taken(struct moves *moves, struct bytes key, kv_rev revi
 
 /* ---- joining ---- */
 
-static size_t look_back(const struct moves *moves)
+static size_t look_back(const struct undone_moves *moves)
 {
     return moves->count > LOOK_BACK_MAX ? moves->count - LOOK_BACK_MAX : 0;
 }
 
 /* Returns the move that has led to key, or else begins a new one there. */
-static struct move *move_at(struct moves *moves, struct bytes key, kv_rev revision)
+static struct undone_move *move_at(struct undone_moves *moves, struct bytes key, kv_rev revision)
 {
     for (size_t i = look_back(moves); i < moves->count; i++)
         if (bytes_equal(moves->items[i].place, key))
             return &moves->items[i];
-    moves->items[moves->count] = (struct move){.origin = key, .place = key, .first = revision};
+    moves->items[moves->count] =
+        (struct undone_move){.origin = key, .place = key, .first = revision};
     return &moves->items[moves->count++];
 }
 
 /* Extends the moves by one rename. Its target was free if it is an exchange, or if the same
  * revision has moved that name away; otherwise the store shows whether it has replaced something.
  * If a file has replaced another and is renamed again, the moves are not reversed. */
-static enum err_code join(struct moves *moves, const struct undo_rename *noted)
+static enum err_code join(struct undone_moves *moves, const struct undo_rename *noted)
 {
     const struct note_rename *rename = &noted->rename;
     bool is_free = rename->is_exchange;
     for (size_t i = look_back(moves); i < moves->count; i++)
         is_free |= moves->items[i].first == noted->revision &&
                    bytes_equal(moves->items[i].origin, rename->to);
-    struct move *move = move_at(moves, rename->from, noted->revision);
+    struct undone_move *move = move_at(moves, rename->from, noted->revision);
     if (rename->is_exchange) {
-        struct move *other = move_at(moves, rename->to, noted->revision);
+        struct undone_move *other = move_at(moves, rename->to, noted->revision);
         moves->is_possible &= !other->replaces;
         other->place = rename->from;
         other->last = noted->revision;
@@ -90,37 +92,39 @@ static enum err_code join(struct moves *moves, const struct undo_rename *noted)
 
 static int compare_origins(const void *left, const void *right)
 {
-    return bytes_compare((*(struct move *const *)left)->origin,
-                         (*(struct move *const *)right)->origin);
+    return bytes_compare((*(struct undone_move *const *)left)->origin,
+                         (*(struct undone_move *const *)right)->origin);
 }
 
 static int compare_places(const void *left, const void *right)
 {
-    return bytes_compare((*(struct move *const *)left)->place,
-                         (*(struct move *const *)right)->place);
+    return bytes_compare((*(struct undone_move *const *)left)->place,
+                         (*(struct undone_move *const *)right)->place);
 }
 
-static struct move **sort(struct moves *moves, int (*compare)(const void *, const void *))
+static struct undone_move **sort(struct undone_moves *moves,
+                                 int (*compare)(const void *, const void *))
 {
-    struct move **sorted = ARENA_NEW_ARRAY(moves->source->arena, struct move *, moves->count);
+    struct undone_move **sorted =
+        ARENA_NEW_ARRAY(moves->source->arena, struct undone_move *, moves->count);
     for (size_t i = 0; i < moves->count; i++)
         sorted[i] = &moves->items[i];
-    qsort((void *)sorted, moves->count, sizeof(struct move *), compare);
+    qsort((void *)sorted, moves->count, sizeof(struct undone_move *), compare);
     for (size_t i = 1; i < moves->count; i++)
         moves->is_possible &= compare((void *)&sorted[i - 1], (void *)&sorted[i]) != 0;
     return sorted;
 }
 
-static struct move *find(const struct moves *moves, struct bytes key, bool is_place)
+static struct undone_move *find(const struct undone_moves *moves, struct bytes key, bool is_place)
 {
-    const struct move *wanted = &(struct move){.origin = key, .place = key};
-    struct move **found = (struct move **)bsearch(
+    const struct undone_move *wanted = &(struct undone_move){.origin = key, .place = key};
+    struct undone_move **found = (struct undone_move **)bsearch(
         (const void *)&wanted, (void *)(is_place ? moves->by_place : moves->by_origin),
-        moves->count, sizeof(struct move *), is_place ? compare_places : compare_origins);
+        moves->count, sizeof(struct undone_move *), is_place ? compare_places : compare_origins);
     return found ? *found : NULL;
 }
 
-static bool is_below_move(const struct moves *moves, struct bytes key)
+static bool is_below_move(const struct undone_moves *moves, struct bytes key)
 {
     for (key = history_parent_of(key).key; key.size; key = history_parent_of(key).key)
         if (find(moves, key, false) || find(moves, key, true))
@@ -132,18 +136,18 @@ static bool is_below_move(const struct moves *moves, struct bytes key)
 
 struct lease_search {
     struct tree_visitor visitor;
-    struct moves *moves;
+    struct undone_moves *moves;
 };
 
 static bool refuse_lease(struct tree_visitor *visitor, const struct tree_pair *pair)
 {
-    struct moves *moves = container_of(visitor, struct lease_search, visitor)->moves;
+    struct undone_moves *moves = container_of(visitor, struct lease_search, visitor)->moves;
     moves->is_possible &= !tree_pair_has_lease(pair);
     return moves->is_possible;
 }
 
 /* A folder above the origin may only be missing if it existed through the keys below it. */
-static enum err_code check_parents(struct moves *moves, const struct move *move)
+static enum err_code check_parents(struct undone_moves *moves, const struct undone_move *move)
 {
     enum err_code code = ERR_OK;
     for (struct bytes key = history_parent_of(move->origin).key; key.size && !code;
@@ -159,7 +163,7 @@ static enum err_code check_parents(struct moves *moves, const struct move *move)
     return code;
 }
 
-static enum err_code require_equal(struct moves *moves, struct bytes left_key,
+static enum err_code require_equal(struct undone_moves *moves, struct bytes left_key,
                                    const struct tree_side *left, struct bytes right_key,
                                    const struct tree_side *right)
 {
@@ -172,7 +176,7 @@ static enum err_code require_equal(struct moves *moves, struct bytes left_key,
 }
 
 /* Only a file that is unchanged since may give way to the one that it has replaced. */
-static enum err_code check_replacement(struct moves *moves, const struct move *move,
+static enum err_code check_replacement(struct undone_moves *moves, const struct undone_move *move,
                                        const struct tree_side *base)
 {
     struct tree_side replaced;
@@ -186,7 +190,7 @@ static enum err_code check_replacement(struct moves *moves, const struct move *m
 /* Handles a move whose revision has also created a file at the origin. The undo of a replacement
  * does that: it renames one file and creates another. Reversing the move then replaces the created
  * file, which must be unchanged. */
-static enum err_code check_refill(struct moves *moves, struct move *move)
+static enum err_code check_refill(struct undone_moves *moves, struct undone_move *move)
 {
     struct tree_side then, now;
     bool was_directory, is_directory;
@@ -202,7 +206,7 @@ static enum err_code check_refill(struct moves *moves, struct move *move)
 
 /* The birth time tells whether it is still the same file or folder. Unlike the file id, it also
  * survives a deletion that was undone. */
-static enum err_code check_move(struct moves *moves, struct move *move)
+static enum err_code check_move(struct undone_moves *moves, struct undone_move *move)
 {
     const struct history_source *source = moves->source;
     struct lease_search search = {{refuse_lease}, moves};
@@ -231,7 +235,7 @@ static enum err_code check_move(struct moves *moves, struct move *move)
 
 /* ---- ordering ---- */
 
-static void add(struct plan *plan, struct move *move, bool is_exchange)
+static void add(struct history_plan *plan, struct undone_move *move, bool is_exchange)
 {
     move->is_planned = true;
     plan->moves[plan->move_count++] =
@@ -250,11 +254,11 @@ static void add(struct plan *plan, struct move *move, bool is_exchange)
  *   - It has no blocker: it goes first, and frees the name that the next one of its chain needs.
  *   - Two block each other: they become one exchange.
  */
-static void order(struct moves *moves, struct plan *plan)
+static void order(struct undone_moves *moves, struct history_plan *plan)
 {
     plan->moves = ARENA_NEW_ARRAY(moves->source->arena, struct history_difference, moves->count);
     for (size_t i = 0; i < moves->count; i++) {
-        struct move *move = moves->by_origin[i], *blocker = find(moves, move->origin, true);
+        struct undone_move *move = moves->by_origin[i], *blocker = find(moves, move->origin, true);
         if (blocker == move) {
             move->is_planned = true;
         } else if (!blocker) {
@@ -269,7 +273,7 @@ static void order(struct moves *moves, struct plan *plan)
         moves->is_possible &= moves->items[i].is_planned; /* otherwise it is in a longer cycle */
 }
 
-static enum err_code report_taken_names(struct moves *moves, struct plan *plan)
+static enum err_code report_taken_names(struct undone_moves *moves, struct history_plan *plan)
 {
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < moves->count && !code; i++) {
@@ -284,12 +288,14 @@ static enum err_code report_taken_names(struct moves *moves, struct plan *plan)
 }
 
 enum err_code undo_plan_moves(const struct history_source *source,
-                              const struct undo_rename *renames, size_t count, struct plan *plan,
-                              struct buf *ret_replaced, bool *ret_is_planned)
+                              const struct undo_rename *renames, size_t count,
+                              struct history_plan *plan, struct buf *ret_replaced,
+                              bool *ret_is_planned)
 {
-    struct moves moves = {.source = source,
-                          .items = ARENA_NEW_ARRAY(source->arena, struct move, 2 * count),
-                          .is_possible = true};
+    struct undone_moves moves = {.source = source,
+                                 .items =
+                                     ARENA_NEW_ARRAY(source->arena, struct undone_move, 2 * count),
+                                 .is_possible = true};
     enum err_code code = ERR_OK;
     CHECK(count > 0);
     for (size_t i = 0; i < count && !code && moves.is_possible; i++)

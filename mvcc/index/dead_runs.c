@@ -9,7 +9,7 @@
 
 #define RUN_COUNT 32 /* each creation of a key looks at all of them */
 
-struct run {
+struct dead_key_run {
     struct buf from, to;
     kv_rev revision; /* of the walk; 0: the slot is free */
     bool is_open;
@@ -21,7 +21,7 @@ struct dead_runs {
     kv_rev last_put;
     uint64_t uses;
     struct buf created; /* scratch of note_created */
-    struct run all[RUN_COUNT];
+    struct dead_key_run all[RUN_COUNT];
 };
 
 struct dead_runs *dead_runs_new(kv_rev revision)
@@ -32,30 +32,30 @@ struct dead_runs *dead_runs_new(kv_rev revision)
     return runs;
 }
 
-static void run_drop(struct run *run)
+static void run_drop(struct dead_key_run *run)
 {
     buf_release(&run->from);
     buf_release(&run->to);
-    *run = (struct run){0};
+    *run = (struct dead_key_run){0};
 }
 
 void dead_runs_free(struct dead_runs *runs)
 {
     if (!runs)
         return;
-    for (struct run *run = runs->all; run < runs->all + RUN_COUNT; run++)
+    for (struct dead_key_run *run = runs->all; run < runs->all + RUN_COUNT; run++)
         run_drop(run);
     buf_release(&runs->created);
     pthread_mutex_destroy(&runs->lock);
     free(runs);
 }
 
-static bool run_holds(const struct run *run, kv_rev at)
+static bool run_holds(const struct dead_key_run *run, kv_rev at)
 {
     return run->is_open ? at >= run->revision : at == run->revision;
 }
 
-static bool run_contains(const struct run *run, struct bytes row)
+static bool run_contains(const struct dead_key_run *run, struct bytes row)
 {
     return bytes_compare(buf_bytes(&run->from), row) <= 0 &&
            bytes_compare(row, buf_bytes(&run->to)) < 0;
@@ -66,11 +66,11 @@ static bool run_contains(const struct run *run, struct bytes row)
 static void insert(struct dead_runs *runs, struct bytes from, struct bytes to, kv_rev revision,
                    bool is_open)
 {
-    struct run added = {.revision = revision, .is_open = is_open, .used = ++runs->uses};
-    struct run *oldest = runs->all;
+    struct dead_key_run added = {.revision = revision, .is_open = is_open, .used = ++runs->uses};
+    struct dead_key_run *oldest = runs->all;
     buf_append(&added.from, from);
     buf_append(&added.to, to);
-    for (struct run *run = runs->all; run < runs->all + RUN_COUNT; run++)
+    for (struct dead_key_run *run = runs->all; run < runs->all + RUN_COUNT; run++)
         oldest = run->used < oldest->used ? run : oldest;
     run_drop(oldest);
     *oldest = added;
@@ -78,7 +78,7 @@ static void insert(struct dead_runs *runs, struct bytes from, struct bytes to, k
 
 /* Takes the rows that begin with runs->created out of run. They end below that prefix with the last
  * byte one higher, as in index.c. */
-static void cut(struct dead_runs *runs, struct run *run)
+static void cut(struct dead_runs *runs, struct dead_key_run *run)
 {
     struct buf *created = &runs->created, to = run->to;
     run->to = (struct buf){0};
@@ -94,7 +94,7 @@ static void note_created(struct dead_runs *runs, struct bytes key)
     buf_clear(&runs->created);
     buf_append_u8(&runs->created, COLUMN_KEY);
     escape_append(&runs->created, key);
-    for (struct run *run = runs->all; run < runs->all + RUN_COUNT; run++)
+    for (struct dead_key_run *run = runs->all; run < runs->all + RUN_COUNT; run++)
         if (run->is_open && run_contains(run, buf_bytes(&runs->created)))
             cut(runs, run);
 }
@@ -117,7 +117,7 @@ void dead_runs_add(struct dead_runs *runs, struct bytes from, struct bytes to, k
     pthread_mutex_lock(&runs->lock);
     bool is_open = at >= runs->last_put;
     /* Drops the pieces that the walk has joined. */
-    for (struct run *run = runs->all; run < runs->all + RUN_COUNT; run++)
+    for (struct dead_key_run *run = runs->all; run < runs->all + RUN_COUNT; run++)
         if (run->is_open == is_open && run_holds(run, at) &&
             bytes_compare(from, buf_bytes(&run->from)) <= 0 &&
             bytes_compare(buf_bytes(&run->to), to) <= 0)
@@ -130,7 +130,7 @@ bool dead_runs_overlap(struct dead_runs *runs, struct bytes from, struct bytes t
 {
     bool is_found = false;
     pthread_mutex_lock(&runs->lock);
-    for (struct run *run = runs->all; run < runs->all + RUN_COUNT; run++)
+    for (struct dead_key_run *run = runs->all; run < runs->all + RUN_COUNT; run++)
         is_found |= run_holds(run, at) && bytes_compare(buf_bytes(&run->from), to) < 0 &&
                     bytes_compare(from, buf_bytes(&run->to)) < 0;
     pthread_mutex_unlock(&runs->lock);
@@ -139,9 +139,9 @@ bool dead_runs_overlap(struct dead_runs *runs, struct bytes from, struct bytes t
 
 bool dead_runs_skip(struct dead_runs *runs, struct buf *position, kv_rev at)
 {
-    struct run *longest = NULL;
+    struct dead_key_run *longest = NULL;
     pthread_mutex_lock(&runs->lock);
-    for (struct run *run = runs->all; run < runs->all + RUN_COUNT; run++)
+    for (struct dead_key_run *run = runs->all; run < runs->all + RUN_COUNT; run++)
         if (run_holds(run, at) && run_contains(run, buf_bytes(position)) &&
             (!longest || bytes_compare(buf_bytes(&longest->to), buf_bytes(&run->to)) < 0))
             longest = run;

@@ -72,7 +72,7 @@ static void rows_enter(struct span_cursor *cursor, struct blob *rows, struct byt
 
 /* ---- walking the view ---- */
 
-struct walk {
+struct span_walk {
     struct bytes from;
     struct buf *to; /* lowered if the walk ends at keys_max */
     size_t keys_max;
@@ -88,7 +88,7 @@ static void walker_init(struct index_cursor *walker, const struct view *view, st
     index_cursor_init(walker, view, from, to.size ? to : NO_END, at);
 }
 
-static enum err_code walk_run(struct span_cursor *cursor, struct walk *walk, struct err *err)
+static enum err_code walk_run(struct span_cursor *cursor, struct span_walk *walk, struct err *err)
 {
     struct index_cursor walker;
     struct view view = *cursor->view;
@@ -117,7 +117,7 @@ static enum err_code walk_run(struct span_cursor *cursor, struct walk *walk, str
     return code;
 }
 
-static void walk_offer(struct span_cursor *cursor, const struct walk *walk)
+static void walk_offer(struct span_cursor *cursor, const struct span_walk *walk)
 {
     spans_offer(cursor->spans, walk->from, buf_bytes(walk->to), cursor->at, (int64_t)walk->count,
                 walk->rows);
@@ -126,7 +126,7 @@ static void walk_offer(struct span_cursor *cursor, const struct walk *walk)
 static enum err_code load_span(struct span_cursor *cursor, struct err *err)
 {
     struct span_place *place = &cursor->place;
-    struct walk walk = {buf_bytes(&place->from), &place->to, SIZE_MAX, .wants_rows = true};
+    struct span_walk walk = {buf_bytes(&place->from), &place->to, SIZE_MAX, .wants_rows = true};
     enum err_code code = walk_run(cursor, &walk, err);
     if (code)
         return code;
@@ -142,8 +142,8 @@ static enum err_code load_gap(struct span_cursor *cursor, int64_t *total, struct
 {
     const struct span_limits *limits = spans_limits(cursor->spans);
     struct span_place *place = &cursor->place;
-    struct walk walk = {buf_bytes(&cursor->position), &place->to, limits->keys,
-                        .wants_rows = !total};
+    struct span_walk walk = {buf_bytes(&cursor->position), &place->to, limits->keys,
+                             .wants_rows = !total};
     bool is_hole = place->to.size && bytes_equal(buf_bytes(&place->from), walk.from);
     if (span_is_before(cursor->end, buf_bytes(&place->to))) {
         buf_assign(&place->to, cursor->end);
@@ -189,7 +189,7 @@ static size_t rows_copy_before(struct buf *new_rows, struct bytes *old, struct b
 }
 
 /* Merges the rows of the place with the versions of its changed keys. */
-static enum err_code rows_merge(struct span_cursor *cursor, struct walk *walk, struct err *err)
+static enum err_code rows_merge(struct span_cursor *cursor, struct span_walk *walk, struct err *err)
 {
     struct index_cursor walker;
     struct bytes old = blob_bytes(cursor->place.rows);
@@ -221,7 +221,8 @@ static enum err_code rows_merge(struct span_cursor *cursor, struct walk *walk, s
 static enum err_code load_rows(struct span_cursor *cursor, struct err *err)
 {
     struct span_place *place = &cursor->place;
-    struct walk walk = {.from = buf_bytes(&place->from), .to = &place->to, .rows = place->rows};
+    struct span_walk walk = {
+        .from = buf_bytes(&place->from), .to = &place->to, .rows = place->rows};
     if (place->changed.size) {
         enum err_code code = rows_merge(cursor, &walk, err);
         blob_unref(place->rows);

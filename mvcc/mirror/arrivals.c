@@ -14,7 +14,7 @@
 #define STEP_MIN_NS 1000                       /* many programs keep only microseconds */
 
 /* A row. */
-struct arrival {
+struct arrival_row {
     kv_time time;
     kv_time clock;   /* at that moment; it is lower than time if it had been set back */
     bool is_pending; /* a seed has changed the name, and the times are of the version before */
@@ -32,12 +32,12 @@ struct update {
 
 /* While the clock is behind, the time advances as much as the clock has, up to a second. So
  * programs that compare whole seconds notice as much as before, and the clock can catch up. */
-static struct arrival next_arrival(struct arrival previous, kv_time now)
+static struct arrival_row next_arrival(struct arrival_row previous, kv_time now)
 {
     kv_time step = llabs(now - previous.clock);
     step = step < STEP_MIN_NS ? STEP_MIN_NS : step > NS_PER_S ? NS_PER_S : step;
-    return (struct arrival){.time = previous.time + step > now ? previous.time + step : now,
-                            .clock = now};
+    return (struct arrival_row){.time = previous.time + step > now ? previous.time + step : now,
+                                .clock = now};
 }
 
 /* ---- rows ---- */
@@ -67,17 +67,17 @@ static struct bytes row_key(uint8_t room[ROW_KEY_SIZE], uint64_t id)
     return bytes_of(room, ROW_KEY_SIZE);
 }
 
-static struct arrival decode_row(struct bytes value)
+static struct arrival_row decode_row(struct bytes value)
 {
     struct cursor row = cursor_of(value);
-    struct arrival arrival = {.time = (kv_time)cursor_le64(&row)};
+    struct arrival_row arrival = {.time = (kv_time)cursor_le64(&row)};
     arrival.clock = (kv_time)cursor_le64(&row);
     arrival.is_pending = cursor_u8(&row);
     return arrival;
 }
 
 /* Leaves *ret as it is, and returns false, if the row is missing or unreadable. */
-static bool get_row(const struct view *view, uint64_t id, struct arrival *ret)
+static bool get_row(const struct view *view, uint64_t id, struct arrival_row *ret)
 {
     uint8_t key[ROW_KEY_SIZE];
     struct arena arena = {0};
@@ -89,7 +89,7 @@ static bool get_row(const struct view *view, uint64_t id, struct arrival *ret)
     return is_found;
 }
 
-static void put_row(struct batch *batch, uint64_t id, struct arrival arrival)
+static void put_row(struct batch *batch, uint64_t id, struct arrival_row arrival)
 {
     uint8_t key[ROW_KEY_SIZE], value[2 * sizeof(uint64_t) + 1];
     put_le64(value, (uint64_t)arrival.time);
@@ -165,7 +165,7 @@ enum err_code arrivals_load(struct arrivals *arrivals, const struct view *view, 
     struct view_iterator *rows = open_rows(view);
     for (; is_at_row(rows); view_iterator_next(rows)) {
         struct cursor key = cursor_of(bytes_skip(view_iterator_key(rows), strlen(ROW_PREFIX)));
-        struct arrival arrival = decode_row(view_iterator_value(rows));
+        struct arrival_row arrival = decode_row(view_iterator_value(rows));
         uint64_t id = cursor_le64(&key);
         if (arrival.is_pending) {
             arrival = next_arrival(arrival, now);
@@ -293,11 +293,11 @@ static enum err_code read_versions(const struct arrivals_change *change, struct 
 
 /* Returns the latest arrival that was shown before the change, for the name or for the file that
  * it has now. */
-static struct arrival previous_arrival(const struct arrivals_change *change,
-                                       const struct version *old, const struct version *now)
+static struct arrival_row previous_arrival(const struct arrivals_change *change,
+                                           const struct version *old, const struct version *now)
 {
     kv_time first = change->arrivals->first;
-    struct arrival of_file = {.time = first, .clock = first}, of_name = of_file;
+    struct arrival_row of_file = {.time = first, .clock = first}, of_name = of_file;
     (void)get_row(change->before, now->id, &of_file);
     if (old->exists && old->id != now->id)
         (void)get_row(change->before, old->id, &of_name);
@@ -330,7 +330,8 @@ static enum err_code note_name(struct arrivals_change *change, struct bytes key,
     if (!code && old.exists && !(now.exists && now.id == old.id))
         code = forget(change, &old, &arena, err);
     if (!code && now.exists && !is_same(&old, &now, &arena)) {
-        struct arrival arrival = next_arrival(previous_arrival(change, &old, &now), change->now);
+        struct arrival_row arrival =
+            next_arrival(previous_arrival(change, &old, &now), change->now);
         put_row(change->batch, now.id, arrival);
         set_time_later(change->arrivals, now.id, arrival.time);
     }
@@ -379,7 +380,7 @@ static enum err_code note_seeded_name(struct arrivals_change *change, struct byt
 {
     struct arena arena = {0};
     struct version old, now;
-    struct arrival arrival;
+    struct arrival_row arrival;
     const struct view written = view_of_batch(change->batch, change->after->backend);
     enum err_code code = read_versions(change, key, &arena, &old, &now, err);
     if (!code && now.exists && !is_same(&old, &now, &arena)) {

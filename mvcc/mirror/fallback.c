@@ -6,13 +6,13 @@
 
 #define SPACE_MARGIN ((uint64_t)8 * MIB) /* for the logs of both stores, and the change itself */
 
-struct transfer {
+struct fallback_transfer {
     struct copy *from, *to;
     const struct view *replaced; /* what differs from this copy is renewed; NULL: nothing */
     struct feed_point renewal;
 };
 
-static bool needs_renewal(const struct transfer *transfer, const struct feed_item *item)
+static bool needs_renewal(const struct fallback_transfer *transfer, const struct feed_item *item)
 {
     struct arena arena = {0};
     struct folder_change folder;
@@ -30,7 +30,8 @@ static bool needs_renewal(const struct transfer *transfer, const struct feed_ite
     return differs;
 }
 
-static enum err_code apply_page(const struct transfer *transfer, struct bytes page, struct err *err)
+static enum err_code apply_page(const struct fallback_transfer *transfer, struct bytes page,
+                                struct err *err)
 {
     struct feed_item item;
     enum err_code code = ERR_OK;
@@ -44,7 +45,7 @@ static enum err_code apply_page(const struct transfer *transfer, struct bytes pa
 }
 
 /* Reads a seed from one copy as a member would, applies it to the other, and makes that durable. */
-static enum err_code run_transfer(const struct transfer *transfer, struct err *err)
+static enum err_code run_transfer(const struct fallback_transfer *transfer, struct err *err)
 {
     struct feed_query feed = {.prefix = copy_label(transfer->from)->source.prefix,
                               .cursor.phase = FEED_UNSEEDED};
@@ -93,7 +94,7 @@ static enum err_code check_space(struct mirror_slots *slots, struct copy *copy, 
 static enum err_code write_files(struct mirror_slots *slots, struct copy *from, unsigned slot,
                                  struct fallback_span *ret, struct err *err)
 {
-    struct transfer transfer = {.from = from};
+    struct fallback_transfer transfer = {.from = from};
     struct copy_label label = *copy_label(from);
     struct backend *backend;
     label.is_complete = false;
@@ -192,7 +193,7 @@ enum err_code fallback_restore(struct mirror_slots *slots, struct copy *current,
                                kv_time now, struct err *err)
 {
     struct view replaced = view_open(store_backend(copy_store(current)));
-    struct transfer transfer = {
+    struct fallback_transfer transfer = {
         .to = seed, .replaced = &replaced, .renewal = {copy_label(seed)->point.revision, now}};
     CHECK(transfer.renewal.revision > copy_label(current)->point.revision);
     enum err_code code = open_fallback(slots, current, &transfer.from, err);

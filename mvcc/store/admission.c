@@ -189,7 +189,7 @@ static enum err_code add_step(struct txn *txn, const struct history_change *chan
 }
 
 enum err_code plan_admit(struct txn *txn, const struct history_change *change,
-                         const struct plan *plan, struct err *err)
+                         const struct history_plan *plan, struct err *err)
 {
     bool is_publish = change->action == HISTORY_PUBLISH, is_pin = change->action == HISTORY_PIN;
     bool is_rollback = change->has_new_times, has_space = txn->store->level >= LEVEL_HISTORY_SPACE;

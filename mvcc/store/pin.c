@@ -87,7 +87,7 @@ enum err_code pin_create(struct txn *txn, const struct history_source *source,
                          const struct history_change *change)
 {
     struct history_change exact = *change;
-    struct plan plan;
+    struct history_plan plan;
     exact.revision = change->revision ? change->revision : source->newest;
     exact.may_be_empty &= txn->store->level >= LEVEL_EMPTY_PINS;
     enum err_code code = check_new(source, change);

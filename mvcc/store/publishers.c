@@ -314,7 +314,7 @@ static enum err_code confine_step(struct ancestry *ancestry, bool is_publish,
 }
 
 /* A cluster below LEVEL_PAUSES can have the key from a backup, and its older members ignore it. */
-static enum err_code check_pauses(struct txn *txn, const struct plan *plan, struct err *err)
+static enum err_code check_pauses(struct txn *txn, const struct history_plan *plan, struct err *err)
 {
     struct rollout_pause pause;
     struct bytes pauses;
@@ -329,7 +329,7 @@ static enum err_code check_pauses(struct txn *txn, const struct plan *plan, stru
 }
 
 enum err_code publishers_confine(struct txn *txn, const struct history_source *source,
-                                 const struct history_change *change, struct plan *plan)
+                                 const struct history_change *change, struct history_plan *plan)
 {
     struct ancestry ancestry = {
         .source = source, .publisher = &txn->publisher->record, .level = txn->store->level};

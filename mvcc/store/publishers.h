@@ -46,7 +46,8 @@ bool publishers_is_repeated(const struct txn *txn);
 /* Checks each step, and completes or reduces its attributes as described above. DENIED; EXISTS (a
  * file has the name of the prefix's folder). */
 enum err_code publishers_confine(struct txn *txn, const struct history_source *source,
-                                 const struct history_change *change, struct plan *plan) MUST_USE;
+                                 const struct history_change *change,
+                                 struct history_plan *plan) MUST_USE;
 /* Stores the receipt if txn has changed anything. */
 enum err_code publishers_add_receipt(struct txn *txn, struct err *err) MUST_USE;
 

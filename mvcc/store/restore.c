@@ -214,7 +214,8 @@ static enum err_code put_folder(struct txn *txn, const struct plan_step *step, s
  * the content of a folder comes before the folder. Then it puts the new states, and last passes new
  * values on to other hard links. */
 static enum err_code write_plan(struct txn *txn, const struct history_source *source,
-                                const struct history_change *change, const struct plan *plan)
+                                const struct history_change *change,
+                                const struct history_plan *plan)
 {
     struct err *err = source->err;
     bool has_new_times = plan_has_new_times(source, change);
@@ -250,7 +251,7 @@ static struct kv_rename rename_of(const struct history_difference *move)
 
 /* Checks the limits of each rename, and adds its cost to the plan. An earlier rename may free its
  * target, so a target that exists is checked as an exchange. */
-static enum err_code measure_moves(struct txn *txn, struct plan *plan, struct err *err)
+static enum err_code measure_moves(struct txn *txn, struct history_plan *plan, struct err *err)
 {
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < plan->move_count && !code; i++) {
@@ -265,7 +266,7 @@ static enum err_code measure_moves(struct txn *txn, struct plan *plan, struct er
     return code;
 }
 
-static enum err_code write_moves(struct txn *txn, const struct plan *plan, struct err *err)
+static enum err_code write_moves(struct txn *txn, const struct history_plan *plan, struct err *err)
 {
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < plan->move_count && !code; i++) {
@@ -280,7 +281,7 @@ static enum err_code write_moves(struct txn *txn, const struct plan *plan, struc
 static enum err_code undo_revisions(struct txn *txn, const struct history_source *source,
                                     const struct history_change *change)
 {
-    struct plan plan;
+    struct history_plan plan;
     enum err_code code = undo_plan(source, change, &plan);
     if (!code)
         code = undo_check_overlaps(&plan, source->err);
@@ -298,7 +299,7 @@ static enum err_code replace_scope(struct txn *txn, const struct history_source 
 {
     struct err *err = source->err;
     struct buf guard = {0};
-    struct plan plan;
+    struct history_plan plan;
     enum err_code code = change->action == HISTORY_PUBLISH ? plan_publish(source, change, &plan)
                                                            : plan_restore(source, change, &plan);
     if (!code && txn->publisher)

@@ -19,7 +19,7 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
  * what has filled it. A change that reads the history never waits for a compaction, which could
  * delete its source. */
 enum err_code plan_admit(struct txn *txn, const struct history_change *change,
-                         const struct plan *plan, struct err *err) MUST_USE;
+                         const struct history_plan *plan, struct err *err) MUST_USE;
 /* Puts at key the value that the step's file has in the source, with this lease. */
 enum err_code plan_put_value(struct txn *txn, const struct plan_step *step, struct bytes key,
                              int64_t lease, struct err *err) MUST_USE;

@@ -1,6 +1,6 @@
 #include "cluster/api/auth/tokens.h"
 
-struct token {
+struct login_token {
     struct hash_link by_digest;
     struct list link;
     int64_t end_ns;
@@ -16,7 +16,7 @@ void tokens_init(struct tokens *tokens, int64_t ttl_ns)
     list_init(&tokens->used);
 }
 
-static void token_end(struct tokens *tokens, struct token *token)
+static void token_end(struct tokens *tokens, struct login_token *token)
 {
     hash_table_remove(&tokens->table, &token->by_digest);
     list_remove(&token->link);
@@ -28,7 +28,7 @@ static void token_end(struct tokens *tokens, struct token *token)
 static void end_old(struct tokens *tokens, int64_t now_ns)
 {
     LIST_FOR_EACH_SAFE(link, &tokens->used) {
-        struct token *token = container_of(link, struct token, link);
+        struct login_token *token = container_of(link, struct login_token, link);
         if (token->end_ns > now_ns)
             break;
         token_end(tokens, token);
@@ -51,17 +51,17 @@ static bool is_same(const uint8_t *left, const uint8_t *right)
 }
 
 /* A digest is random already, so its first 8 bytes serve as the hash. */
-static struct token *find(const struct tokens *tokens, const uint8_t *digest)
+static struct login_token *find(const struct tokens *tokens, const uint8_t *digest)
 {
     HASH_TABLE_FOR_HASH(link, &tokens->table, get_le64(digest)) {
-        struct token *token = container_of(link, struct token, by_digest);
+        struct login_token *token = container_of(link, struct login_token, by_digest);
         if (is_same(token->digest, digest))
             return token;
     }
     return NULL;
 }
 
-static void use(struct tokens *tokens, struct token *token, int64_t now_ns)
+static void use(struct tokens *tokens, struct login_token *token, int64_t now_ns)
 {
     token->end_ns = now_ns + tokens->ttl_ns;
     list_push_back(&tokens->used, &token->link);
@@ -74,12 +74,12 @@ void tokens_add(struct tokens *tokens, const struct store_token *from, int64_t a
     end_old(tokens, now_ns);
     if (from->digest.size != AUTH_DIGEST_SIZE || age_ns >= tokens->ttl_ns)
         return;
-    struct token *known = find(tokens, from->digest.data);
+    struct login_token *known = find(tokens, from->digest.data);
     if (known)
         token_end(tokens, known);
     if (tokens->table.count >= TOKENS_MAX)
-        token_end(tokens, container_of(tokens->used.next, struct token, link));
-    struct token *token = mem_xzalloc(sizeof(*token) + user.size);
+        token_end(tokens, container_of(tokens->used.next, struct login_token, link));
+    struct login_token *token = mem_xzalloc(sizeof(*token) + user.size);
     token->revision = from->client.revision;
     token->user_size = user.size;
     memcpy(token->digest, from->digest.data, AUTH_DIGEST_SIZE);
@@ -92,7 +92,7 @@ bool tokens_find(struct tokens *tokens, const uint8_t digest[AUTH_DIGEST_SIZE], 
                  struct auth_client *ret)
 {
     end_old(tokens, now_ns);
-    struct token *token = find(tokens, digest);
+    struct login_token *token = find(tokens, digest);
     if (!token || token->end_ns <= now_ns)
         return false;
     list_remove(&token->link);

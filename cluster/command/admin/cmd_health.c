@@ -25,7 +25,7 @@ static const char help[] =
     "\n"
     "Exit status: 0 healthy, 1 unhealthy, 2 usage.\n";
 
-struct health {
+struct health_command {
     struct flags flags;
     struct health_demands demands;
     bool is_json;
@@ -41,14 +41,14 @@ static int take_timeout(const struct option_use *use)
 
 static const struct option_row options[] = {
     {"all", 0, NULL, "also wait for encrypted connections to and from each other member",
-     OPTION_FLAG(struct health, demands.needs_all)},
+     OPTION_FLAG(struct health_command, demands.needs_all)},
     {"max-age", 0, "TIME",
      "the longest time since a client's source last confirmed its copy; default: 60s",
-     OPTION_TIME(struct health, demands.age_max_ms)},
+     OPTION_TIME(struct health_command, demands.age_max_ms)},
     {"timeout", 0, "TIME", "unhealthy after this time without an answer; default: 3s",
-     OPTION_CALL(struct health, demands.timeout_ms, take_timeout)},
-    {OPTION_JSON(struct health, is_json)},
-    FLAGS(struct health, flags),
+     OPTION_CALL(struct health_command, demands.timeout_ms, take_timeout)},
+    {OPTION_JSON(struct health_command, is_json)},
+    FLAGS(struct health_command, flags),
     {0},
 };
 
@@ -88,7 +88,7 @@ static void advise(struct health_verdict *verdict)
         terminal_print_line(stderr, "concordfs health: %s", verdict->advice);
 }
 
-static int check(const struct health *health)
+static int check(const struct health_command *health)
 {
     struct health_verdict verdict;
     struct err err = {0};
@@ -107,7 +107,7 @@ static int check(const struct health *health)
 
 static int health_main(void *state, struct command_line *line)
 {
-    struct health *health = state;
+    struct health_command *health = state;
     int status = flags_complete(&health->flags, line);
     if (status == CMD_OK && health->demands.needs_all && health->flags.remote.endpoints)
         return cmd_usage("health",
@@ -117,6 +117,6 @@ static int health_main(void *state, struct command_line *line)
 
 COMMAND(health, CMD_GROUP_MONITORING, "[DIR]", "check that a member serves requests", help, options,
         health_main,
-        CMD_DEFAULTS(struct health, .demands.timeout_ms = HEALTH_TIMEOUT_MS,
+        CMD_DEFAULTS(struct health_command, .demands.timeout_ms = HEALTH_TIMEOUT_MS,
                      .demands.age_max_ms = HEALTH_AGE_MAX_MS),
         CMD_PLACE);

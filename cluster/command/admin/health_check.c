@@ -266,14 +266,14 @@ static void await_verdict(int fd, int timeout_ms, int64_t until_ms, char line[HE
     snprintf(line, HEALTH_LINE_SIZE, UNHEALTHY "no answer within %d ms%s", timeout_ms, reason);
 }
 
-struct child {
+struct checking_child {
     pid_t pid;
     int fd;
     int64_t until_ms;
     const char *endpoints; /* borrowed */
 };
 
-static enum err_code child_start(struct child *ret, const struct remote_options *where,
+static enum err_code child_start(struct checking_child *ret, const struct remote_options *where,
                                  const struct health_demands *demands, struct err *err)
 {
     int ends[2];
@@ -288,11 +288,13 @@ static enum err_code child_start(struct child *ret, const struct remote_options 
         _exit(0);
     }
     close(ends[1]);
-    *ret = (struct child){pid, ends[0], deadline_after_ms(demands->timeout_ms), where->endpoints};
+    *ret = (struct checking_child){pid, ends[0], deadline_after_ms(demands->timeout_ms),
+                                   where->endpoints};
     return ERR_OK;
 }
 
-static void child_finish(const struct child *child, int timeout_ms, struct health_verdict *ret)
+static void child_finish(const struct checking_child *child, int timeout_ms,
+                         struct health_verdict *ret)
 {
     char line[HEALTH_LINE_SIZE];
     *ret = (struct health_verdict){0};
@@ -308,7 +310,7 @@ static void child_finish(const struct child *child, int timeout_ms, struct healt
 enum err_code health_check(const struct remote_options *where, const struct health_demands *demands,
                            struct health_verdict *ret, struct err *err)
 {
-    struct child child = {0};
+    struct checking_child child = {0};
     enum err_code code = child_start(&child, where, demands, err);
     if (!code)
         child_finish(&child, demands->timeout_ms, ret);
@@ -343,7 +345,7 @@ enum err_code health_check_each(const struct remote_options *where,
     if (!all || !strchr(all, ',') || !all[strspn(all, ",")])
         return health_check(where, demands, ret, err);
     char *list = mem_xstrdup(all), *rest = list;
-    struct child *children = mem_xzalloc(strlen(all) * sizeof *children);
+    struct checking_child *children = mem_xzalloc(strlen(all) * sizeof *children);
     struct remote_options one = *where;
     size_t count = 0;
     enum err_code code = ERR_OK;

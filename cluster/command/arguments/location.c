@@ -39,7 +39,7 @@ static char *working_directory(void)
 }
 
 /* Resolves a path one component at a time. Unlike realpath(3), it accepts missing names. */
-struct walk {
+struct path_walk {
     struct mount_table mounts;
     char *done; /* resolved; "" is the root */
     char *rest;
@@ -52,14 +52,14 @@ static void replace(char **text, char *by)
     *text = by;
 }
 
-static bool is_in_our_mount(const struct walk *walk, const char *path)
+static bool is_in_our_mount(const struct path_walk *walk, const char *path)
 {
     const struct mount_entry *mount = mount_table_find(&walk->mounts, path);
     return mount && mount->prefix;
 }
 
 /* Descends to the first size bytes of rest, or replaces them by the target of a link. */
-static void walk_name(struct walk *walk, size_t size)
+static void walk_name(struct path_walk *walk, size_t size)
 {
     char target[PATH_MAX], *next = mem_xformat("%s/%.*s", walk->done, (int)size, walk->rest);
     bool is_kept = walk->rest[size] == '\0' && is_in_our_mount(walk, next);
@@ -77,7 +77,7 @@ static void walk_name(struct walk *walk, size_t size)
 }
 
 /* Consumes one '/', "." or "..", or else passes a name to walk_name. */
-static void walk_step(struct walk *walk)
+static void walk_step(struct path_walk *walk)
 {
     size_t size = strcspn(walk->rest, "/");
     if (size > 2 || strspn(walk->rest, ".") < size) {
@@ -93,7 +93,7 @@ static void walk_step(struct walk *walk)
 /* Runs in bounded_call, because readlink blocks on a frozen mount. */
 static enum err_code resolve(const char *path, char **ret, struct err *err)
 {
-    struct walk walk = {.done = path[0] == '/' ? mem_xstrdup("") : working_directory()};
+    struct path_walk walk = {.done = path[0] == '/' ? mem_xstrdup("") : working_directory()};
     if (!walk.done)
         return err_set(err, ERR_INVALID, "the working directory is unknown; use an absolute path");
     strip_suffix(walk.done, "/");

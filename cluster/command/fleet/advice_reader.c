@@ -12,7 +12,7 @@
 
 /* Returns false if the revisions cannot be compared. The extent has no digests. */
 static bool compare(struct client *client, struct bytes folder, kv_rev from, kv_rev to,
-                    struct extent *ret)
+                    struct change_extent *ret)
 {
     struct history_query query = {.kind = HISTORY_DIFF,
                                   .scope = history_scope_of_directory(folder),
@@ -36,7 +36,7 @@ static bool compare(struct client *client, struct bytes folder, kv_rev from, kv_
 static bool is_overwritten(struct client *client, const struct rollout_view *view)
 {
     const struct rollout_record *record = &view->record;
-    struct extent running = {0}, waiting = {0}, both = {0};
+    struct change_extent running = {0}, waiting = {0}, both = {0};
     if (record->state != ROLLOUT_RUNNING || !record->progress.admitted || !view->waiting_last)
         return false;
     bool shares_files =

@@ -10,7 +10,7 @@
 
 static_assert(PAGE_BYTES <= REQUEST_SIZE_MAX, "a range has no content of larger files");
 
-struct comparer {
+struct content_comparer {
     const struct publish_plan *plan;
     const struct source_entry *const *counterparts;
     bool *is_equal;
@@ -18,7 +18,8 @@ struct comparer {
     struct buf local; /* scratch space */
 };
 
-static const struct history_difference *stored_at(const struct comparer *comparer, size_t index)
+static const struct history_difference *stored_at(const struct content_comparer *comparer,
+                                                  size_t index)
 {
     CHECK(index < comparer->plan->current.count);
     return &comparer->plan->current.items[index].difference;
@@ -26,7 +27,7 @@ static const struct history_difference *stored_at(const struct comparer *compare
 
 /* Reads at the revision of the plan. file is the file to which a chunk belongs. The result lives
  * until the next request. */
-static enum err_code read_range(const struct comparer *comparer, struct kv_range range,
+static enum err_code read_range(const struct content_comparer *comparer, struct kv_range range,
                                 struct bytes file, struct kv_range_result *ret)
 {
     struct socket_response response;
@@ -46,8 +47,9 @@ static bool is_zero(struct bytes data)
 }
 
 /* Compares an extent of piece with the source's bytes at offset. */
-static enum err_code compare_extent(struct comparer *comparer, const struct source_entry *entry,
-                                    uint64_t offset, struct piece_extent extent, struct bytes piece,
+static enum err_code compare_extent(struct content_comparer *comparer,
+                                    const struct source_entry *entry, uint64_t offset,
+                                    struct piece_extent extent, struct bytes piece,
                                     bool *ret_is_equal)
 {
     enum err_code code = ERR_OK;
@@ -68,7 +70,7 @@ static struct bytes value_of(const struct kv_range_result *found)
     return found->count ? found->items[0].value : BYTES_EMPTY;
 }
 
-static enum err_code compare_large(struct comparer *comparer, size_t index)
+static enum err_code compare_large(struct content_comparer *comparer, size_t index)
 {
     const struct source_entry *entry = comparer->counterparts[index];
     struct bytes key = stored_at(comparer, index)->key;
@@ -98,7 +100,7 @@ static enum err_code compare_large(struct comparer *comparer, size_t index)
 /* ---- pages ---- */
 
 /* Returns the last file of the page that begins with the file at first. */
-static size_t find_page_end(const struct comparer *comparer, size_t first)
+static size_t find_page_end(const struct content_comparer *comparer, size_t first)
 {
     const struct publish_plan *plan = comparer->plan;
     uint64_t size = 0, unneeded = 0;
@@ -118,7 +120,8 @@ static size_t find_page_end(const struct comparer *comparer, size_t first)
     return last;
 }
 
-static enum err_code read_page(struct comparer *comparer, size_t first, struct kv_range_result *ret)
+static enum err_code read_page(struct content_comparer *comparer, size_t first,
+                               struct kv_range_result *ret)
 {
     struct kv_range range = {.key = stored_at(comparer, first)->key};
     size_t last = find_page_end(comparer, first);
@@ -131,8 +134,8 @@ static enum err_code read_page(struct comparer *comparer, size_t first, struct k
     return read_range(comparer, range, BYTES_EMPTY, ret);
 }
 
-static enum err_code compare_whole(struct comparer *comparer, const struct source_entry *entry,
-                                   struct bytes stored)
+static enum err_code compare_whole(struct content_comparer *comparer,
+                                   const struct source_entry *entry, struct bytes stored)
 {
     const struct source_tree *source = comparer->plan->source;
     enum err_code code = source_tree_peek(source, entry, &comparer->local, comparer->err);
@@ -142,7 +145,7 @@ static enum err_code compare_whole(struct comparer *comparer, const struct sourc
 
 /* Compares the file at *next and some that follow, and moves *next behind them. A member may send
  * fewer files than were requested. */
-static enum err_code compare_page(struct comparer *comparer, size_t *next)
+static enum err_code compare_page(struct content_comparer *comparer, size_t *next)
 {
     struct kv_range_result page;
     size_t index = (*next)++, taken = 0;
@@ -164,7 +167,7 @@ enum err_code publish_content_compare(const struct publish_plan *plan,
                                       const struct source_entry *const *counterparts,
                                       bool *ret_is_equal, struct err *err)
 {
-    struct comparer comparer = {
+    struct content_comparer comparer = {
         .plan = plan, .counterparts = counterparts, .is_equal = ret_is_equal, .err = err};
     enum err_code code = ERR_OK;
     for (size_t next = 0; !code && next < plan->current.count;) {

@@ -32,7 +32,7 @@ struct gathered {
 };
 
 /* The log of one scope, and its newest step that no command has got yet. */
-struct source {
+struct step_source {
     struct change_log *log;
     const struct log_step *step; /* NULL at the end */
 };
@@ -44,7 +44,7 @@ struct command_log {
     int64_t deadline_ms;
 
     enum { LOG_NEW, LOG_READING, LOG_ENDED } state;
-    struct source *sources;
+    struct step_source *sources;
     size_t step_count;
     kv_rev position;
     struct list queue; /* by last revision, descending */
@@ -93,7 +93,7 @@ static void reset(struct command_log *log, kv_rev until)
     const struct command_query *query = &log->query;
     forget(log);
     for (size_t i = 0; i < query->scope_count; i++) {
-        log->sources[i] = (struct source){
+        log->sources[i] = (struct step_source){
             .log = change_log_new(log->client, query->scopes[i], query->since, until)};
         change_log_filter(log->sources[i].log,
                           (struct log_filter){.only_deletions = query->only_deletions});
@@ -117,7 +117,7 @@ struct command_log *command_log_new(struct client *client, const struct command_
     if (query->author)
         log->query.author = arena_text(&log->arena, bytes_of_text(query->author));
     log->position = query->ended_by ? query->ended_by : log->query.until;
-    log->sources = ARENA_NEW_ARRAY(&log->arena, struct source, query->scope_count);
+    log->sources = ARENA_NEW_ARRAY(&log->arena, struct step_source, query->scope_count);
     list_init(&log->queue);
     list_init(&log->unwanted);
     for (size_t i = 0; i < BUCKET_COUNT; i++)
@@ -278,7 +278,7 @@ static enum err_code take_step(struct command_log *log, struct gathered **ret, s
     enum err_code code = find_only_swap_files(log, next, &is_ignored, err);
     *ret = is_ignored ? NULL : assign(log, next);
     for (size_t i = 0; i < log->query.scope_count && code == ERR_OK; i++) {
-        struct source *source = &log->sources[i];
+        struct step_source *source = &log->sources[i];
         if (!source->step || source->step->revision != revision)
             continue;
         if (*ret) {
@@ -316,7 +316,7 @@ static enum err_code start(struct command_log *log, kv_rev until, kv_rev named_a
     enum err_code code = ERR_OK;
     reset(log, until);
     for (size_t i = 0; i < log->query.scope_count && code == ERR_OK; i++) {
-        struct source *source = &log->sources[i];
+        struct step_source *source = &log->sources[i];
         if (named_at) {
             change_log_skim(source->log);
             change_log_name_is_of(source->log, named_at);

@@ -6,7 +6,7 @@
 #include "cluster/command/history/describe.h"
 #include "proto/base/mem.h"
 
-struct source {
+struct merged_source {
     struct change_log *log;
     const struct log_entry *entry; /* NULL at the end */
     bool is_used;                  /* entry was consumed, so the next one must be read */
@@ -17,7 +17,7 @@ struct merged_log {
     struct command_log *commands; /* NULL for LOG_OF_REVISIONS, which uses the other fields */
     struct command_entry entry;
     struct buf changes; /* of struct file_change */
-    struct source sources[];
+    struct merged_source sources[];
 };
 
 struct merged_log *merged_log_new(struct client *client, const struct command_query *query,
@@ -28,7 +28,7 @@ struct merged_log *merged_log_new(struct client *client, const struct command_qu
     *log = (struct merged_log){.query = query,
                                .commands = count ? NULL : command_log_new(client, query)};
     for (size_t i = 0; i < count; i++) {
-        log->sources[i] = (struct source){
+        log->sources[i] = (struct merged_source){
             .log = change_log_new(client, query->scopes[i], query->since, query->until),
             .is_used = true};
         change_log_filter(log->sources[i].log,
@@ -52,7 +52,7 @@ const struct change_log *merged_log_source(const struct merged_log *log, size_t 
     return log->commands ? command_log_source(log->commands, index) : log->sources[index].log;
 }
 
-static enum err_code refill(struct source *source, const char *author, struct err *err)
+static enum err_code refill(struct merged_source *source, const char *author, struct err *err)
 {
     enum err_code code = ERR_OK;
     while (code == ERR_OK && source->is_used) {

@@ -70,7 +70,7 @@ struct search {
     size_t stride_at; /* the run_size from which a stride is worth trying */
 };
 
-struct source {
+struct job_source {
     struct change_log *log;
     const struct log_step *step; /* NULL at the end */
 };
@@ -135,9 +135,9 @@ static bool take_step(struct search *search, const struct log_step *step)
 }
 
 /* Returns NULL if all sources have ended. */
-static struct source *newest_source(struct source *sources, size_t count)
+static struct job_source *newest_source(struct job_source *sources, size_t count)
 {
-    struct source *newest = NULL;
+    struct job_source *newest = NULL;
     for (size_t i = 0; i < count; i++)
         if (sources[i].step && (!newest || sources[i].step->revision > newest->step->revision))
             newest = &sources[i];
@@ -146,7 +146,7 @@ static struct source *newest_source(struct source *sources, size_t count)
 
 /* Makes source begin at until, where scope has this name. scope may borrow from source. */
 static enum err_code begin_at(const struct undo *undo, struct history_scope scope, kv_rev until,
-                              struct source *source, struct err *err)
+                              struct job_source *source, struct err *err)
 {
     struct change_log *log = change_log_new(undo->client, scope, 0, until);
     change_log_free(source->log);
@@ -162,7 +162,7 @@ static enum err_code find_stride(const struct search *search, struct history_sco
                                  kv_rev bound, kv_rev *ret, struct err *err)
 {
     const struct command_step *later = &search->later;
-    struct source probe = {0};
+    struct job_source probe = {0};
     enum err_code code = ERR_OK;
     *ret = 0;
     for (kv_rev stride = COMMAND_GAP_MAX; !code && !*ret && stride >= STRIDE_MIN; stride /= 2) {
@@ -181,7 +181,7 @@ static enum err_code find_stride(const struct search *search, struct history_sco
 
 /* Moves all sources to the end of a stride in scope, if there is one. */
 static enum err_code take_stride(struct search *search, struct history_scope scope,
-                                 struct source *sources, struct err *err)
+                                 struct job_source *sources, struct err *err)
 {
     size_t count = search->undo->scope_count;
     kv_rev bound = 1, end = 0;
@@ -211,7 +211,8 @@ static enum err_code search_from(const struct undo *undo, kv_rev until, struct f
                             .later_note = undo->note,
                             .stride_at = JOB_LARGE_REVISIONS};
     struct arena arena = {0};
-    struct source *sources = ARENA_NEW_ARRAY(&arena, struct source, undo->scope_count), *source;
+    struct job_source *sources = ARENA_NEW_ARRAY(&arena, struct job_source, undo->scope_count),
+                      *source;
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < undo->scope_count; i++) {
         sources[i].log = change_log_new(undo->client, undo->scopes[i], 0, until);

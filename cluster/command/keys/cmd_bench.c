@@ -75,16 +75,16 @@ struct load_result {
 
 struct load;
 
-struct connection {
+struct load_connection {
     struct channel *channel;
     struct rpc_client *client;
 };
 
 /* One client: the next request follows the answer. */
-struct worker {
+struct load_worker {
     struct rpc_ask ask;
     struct load *load;
-    struct connection *connection;
+    struct load_connection *connection;
     int64_t started_ns;
     struct buf next_key; /* of LIST: where the next page begins; empty: a new list */
     uint64_t revision;   /* of that list */
@@ -93,8 +93,8 @@ struct worker {
 struct load {
     const struct load_options *options;
     struct load_result *result;
-    struct connection *connections;
-    struct worker *workers;
+    struct load_connection *connections;
+    struct load_worker *workers;
     struct pollfd *polls;
     struct buf request, value;
     struct buf bytes; /* on their way from or to a server */
@@ -102,8 +102,8 @@ struct load {
     long started, ready; /* ready: the watchers that were created, or have received the last put */
     int64_t began_ns;
     long idle; /* the number of workers in waiting, which the rate holds back */
-    struct worker **waiting;
-    struct worker writer; /* for WATCH: makes the puts that the watchers receive */
+    struct load_worker **waiting;
+    struct load_worker writer; /* for WATCH: makes the puts that the watchers receive */
     bool is_over;
 };
 
@@ -153,7 +153,7 @@ static void make_put(struct load *load, struct buf *to)
 
 /* A random range leaves out up to a hundredth of the keys at each end, and its end has a random
  * suffix. */
-static void make_range(struct worker *worker, struct buf *to)
+static void make_range(struct load_worker *worker, struct buf *to)
 {
     struct load *load = worker->load;
     const struct load_options *options = load->options;
@@ -197,7 +197,7 @@ static void make_watch(struct load *load, struct buf *to)
     buf_release(&create);
 }
 
-static void make_request(struct worker *worker, enum load_kind kind)
+static void make_request(struct load_worker *worker, enum load_kind kind)
 {
     struct load *load = worker->load;
     char room[256];
@@ -230,7 +230,7 @@ static void make_request(struct worker *worker, enum load_kind kind)
 
 /* ---- clients ---- */
 
-static void worker_start(struct worker *worker, enum load_kind kind)
+static void worker_start(struct load_worker *worker, enum load_kind kind)
 {
     struct load *load = worker->load;
     make_request(worker, kind);
@@ -247,7 +247,7 @@ static int64_t due_ns(const struct load *load)
                                : 0;
 }
 
-static void worker_next(struct worker *worker)
+static void worker_next(struct load_worker *worker)
 {
     struct load *load = worker->load;
     if (load->started >= load->options->total || load->is_over)
@@ -288,7 +288,7 @@ static struct wire_field last_field(struct bytes message, uint32_t number)
 
 static void on_page(struct rpc_ask *ask, struct bytes message)
 {
-    struct worker *worker = container_of(ask, struct worker, ask);
+    struct load_worker *worker = container_of(ask, struct load_worker, ask);
     if (!worker->revision) {
         struct bytes header = last_field(message, RESPONSE_HEADER).bytes;
         worker->revision = last_field(header, HEADER_REVISION).value;
@@ -302,7 +302,7 @@ static void on_page(struct rpc_ask *ask, struct bytes message)
 
 static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
 {
-    struct worker *worker = container_of(ask, struct worker, ask);
+    struct load_worker *worker = container_of(ask, struct load_worker, ask);
     struct load *load = worker->load;
     if (load->is_over)
         return;
@@ -331,7 +331,7 @@ static void write_one(struct load *load)
 
 static void on_written(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
 {
-    struct load *load = container_of(ask, struct worker, ask)->load;
+    struct load *load = container_of(ask, struct load_worker, ask)->load;
     if (status != GRPC_OK && !load->is_over) {
         note_failure(load, status, text);
         load->is_over = true;
@@ -340,7 +340,7 @@ static void on_written(struct rpc_ask *ask, enum grpc_status status, struct byte
 
 static void on_watched(struct rpc_ask *ask, struct bytes message)
 {
-    struct load *load = container_of(ask, struct worker, ask)->load;
+    struct load *load = container_of(ask, struct load_worker, ask)->load;
     struct cursor cursor = cursor_of(message);
     struct wire_field field;
     bool counts = false, is_event = false;
@@ -360,11 +360,11 @@ static void workers_start(struct load *load)
     const struct load_options *options = load->options;
     bool watches = options->kind == LOAD_WATCH;
     for (long i = 0; i < options->clients; i++) {
-        struct worker *worker = &load->workers[i];
+        struct load_worker *worker = &load->workers[i];
         *worker =
-            (struct worker){.ask = {.message = watches ? on_watched : NULL, .ended = on_ended},
-                            .load = load,
-                            .connection = &load->connections[i % options->connections]};
+            (struct load_worker){.ask = {.message = watches ? on_watched : NULL, .ended = on_ended},
+                                 .load = load,
+                                 .connection = &load->connections[i % options->connections]};
         if (options->kind == LOAD_LIST)
             worker->ask.message = on_page;
         if (watches)
@@ -372,7 +372,7 @@ static void workers_start(struct load *load)
         else
             worker_next(worker);
     }
-    load->writer = (struct worker){
+    load->writer = (struct load_worker){
         .ask = {.ended = on_written}, .load = load, .connection = &load->connections[0]};
 }
 
@@ -393,7 +393,7 @@ static enum err_code connections_open(struct load *load, struct err *err)
 {
     char endpoint[256];
     for (long i = 0; i < load->options->connections; i++) {
-        struct connection *connection = &load->connections[i];
+        struct load_connection *connection = &load->connections[i];
         endpoint_at(load->options->endpoints, i, endpoint);
         enum err_code code =
             channel_open(&connection->channel, endpoint, &load->options->server, err);
@@ -407,7 +407,7 @@ static enum err_code connections_open(struct load *load, struct err *err)
 
 static enum err_code connection_write(struct load *load, long number, struct err *err)
 {
-    struct connection *connection = &load->connections[number];
+    struct load_connection *connection = &load->connections[number];
     bool is_all = true;
     buf_clear(&load->bytes);
     if (rpc_client_take(connection->client, &load->bytes))
@@ -478,7 +478,7 @@ static void release(struct load *load)
 {
     load->is_over = true;
     for (long i = 0; i < load->options->connections; i++) {
-        struct connection *connection = &load->connections[i];
+        struct load_connection *connection = &load->connections[i];
         channel_close(connection->channel);
         rpc_client_free(connection->client);
     }
@@ -515,7 +515,7 @@ static enum err_code load_run(const struct load_options *options, struct load_re
     load.connections = mem_xzalloc(connections * sizeof(*load.connections));
     load.polls = mem_xzalloc(connections * sizeof(*load.polls));
     load.workers = mem_xzalloc(clients * sizeof(*load.workers));
-    load.waiting = mem_xzalloc(clients * sizeof(struct worker *));
+    load.waiting = mem_xzalloc(clients * sizeof(struct load_worker *));
     rand_init(&load.rand, options->is_random ? rand_system_seed() : 1);
     values_make(&load);
     enum err_code code = connections_open(&load, err);

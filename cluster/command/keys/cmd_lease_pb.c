@@ -123,7 +123,7 @@ static int print_list(struct rpc_command *command)
 /* ---- keep-alive ---- */
 
 /* Prints the response to the last renewal, unless it was printed before. */
-static void print_renewal(struct session *session, enum cmd_format format)
+static void print_renewal(struct lease_session *session, enum cmd_format format)
 {
     uint64_t id = (uint64_t)session->lease;
     if (!session->response.size)
@@ -141,7 +141,8 @@ static void print_renewal(struct session *session, enum cmd_format format)
 
 /* Renews until the lease ends or a signal comes. A new leader extends all leases, so a lease that
  * the session counts as lost may still exist, and gets one more attempt. */
-static enum err_code keep_renewing(struct session *session, enum cmd_format format, struct err *err)
+static enum err_code keep_renewing(struct lease_session *session, enum cmd_format format,
+                                   struct err *err)
 {
     struct remote *remote = session->remote;
     enum err_code code = ERR_OK;
@@ -160,7 +161,7 @@ static enum err_code keep_renewing(struct session *session, enum cmd_format form
 
 static int keep_alive(struct rpc_command *command)
 {
-    struct session session;
+    struct lease_session session;
     struct err err = {0};
     signals_catch();
     remote_set_mask(command->remote, signals_mask());

@@ -31,7 +31,7 @@ struct contest {
     const char *name, *value; /* value: of a candidate */
     long long ttl_s;
     bool listens, has_run;
-    struct session session;
+    struct lease_session session;
     struct remote *remote;
     struct remote_stream turn; /* the call that responds when it is this process's turn */
     struct arena arena;        /* of responses */
@@ -80,7 +80,7 @@ struct method {
  * again. Its name comes from the lease. */
 static enum err_code replace_lease(struct contest *contest, struct err *err)
 {
-    struct session next;
+    struct lease_session next;
     enum err_code code = session_open(&next, contest->remote, contest->ttl_s, err);
     if (code != ERR_OK)
         return code;

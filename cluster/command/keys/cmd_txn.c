@@ -487,7 +487,7 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, even if a comparison is false; 1 failed; 2 usage or an invalid line.\n";
 
-struct txn {
+struct txn_command {
     struct flags flags;
     enum cmd_format format;
     bool is_interactive;
@@ -496,9 +496,9 @@ struct txn {
 
 static const struct option_row options[] = {
     {"interactive", 'i', NULL, "prompt for each part; the default on a terminal",
-     OPTION_FLAG(struct txn, is_interactive)},
-    {OPTION_FORMAT(struct txn, format)},
-    FLAGS(struct txn, flags),
+     OPTION_FLAG(struct txn_command, is_interactive)},
+    {OPTION_FORMAT(struct txn_command, format)},
+    FLAGS(struct txn_command, flags),
     {0},
 };
 
@@ -521,7 +521,7 @@ static enum err_code read_line(struct buf *ret, struct err *err)
 
 /* Reads up to an empty line, or the end. part is the field of TxnRequest: 1 for the comparisons, 2
  * for the operations on success, and 3 for those on failure. */
-static int read_part(struct txn *txn, uint32_t part)
+static int read_part(struct txn_command *txn, uint32_t part)
 {
     static const char *const prompts[] = {
         "compares:", "success requests (get, put, del):", "failure requests (get, put, del):"};
@@ -609,7 +609,7 @@ static void print_answer(struct bytes answer)
 }
 
 /* Checks the key of each put, in both branches (mount_path.h). */
-static enum err_code check_paths(const struct txn *txn, struct err *err)
+static enum err_code check_paths(const struct txn_command *txn, struct err *err)
 {
     struct cursor cursor = cursor_of(buf_bytes(&txn->request));
     struct client client = {0};
@@ -629,7 +629,7 @@ static enum err_code check_paths(const struct txn *txn, struct err *err)
     return code;
 }
 
-static int run(struct txn *txn)
+static int run(struct txn_command *txn)
 {
     struct remote *remote = NULL;
     struct err err = {0};
@@ -659,7 +659,7 @@ static int run(struct txn *txn)
 
 static int txn_main(void *state, struct command_line *line)
 {
-    struct txn *txn = state;
+    struct txn_command *txn = state;
     if (line->count)
         return cmd_usage("txn", "this command reads standard input, and takes no arguments");
     int status = flags_complete(&txn->flags, line);
@@ -671,4 +671,5 @@ static int txn_main(void *state, struct command_line *line)
 }
 
 COMMAND(txn, CMD_GROUP_KEYS, "< TXN", "run several operations atomically, if conditions hold", help,
-        options, txn_main, CMD_STATE(struct txn), .operands_max = INT_MAX, .always_logs_in = true);
+        options, txn_main, CMD_STATE(struct txn_command), .operands_max = INT_MAX,
+        .always_logs_in = true);

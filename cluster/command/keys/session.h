@@ -14,7 +14,7 @@
 
 #include "cluster/client/remote.h"
 
-struct session {
+struct lease_session {
     int64_t lease;
     int64_t ttl_s;       /* of the last renewal; 0: the server reports that the lease has ended */
     struct buf response; /* the last LeaseKeepAliveResponse; the caller may clear it */
@@ -28,17 +28,17 @@ struct session {
 };
 
 /* Grants the lease. remote is borrowed until the close. */
-enum err_code session_open(struct session *session, struct remote *remote, int64_t ttl_s,
+enum err_code session_open(struct lease_session *session, struct remote *remote, int64_t ttl_s,
                            struct err *err) MUST_USE;
 /* Renews an existing lease once, and takes it over as session_open does. */
-enum err_code session_adopt(struct session *session, struct remote *remote, int64_t lease,
+enum err_code session_adopt(struct lease_session *session, struct remote *remote, int64_t lease,
                             struct err *err) MUST_USE;
 /* Renews the lease if that is due. Then waits for data from the server or for a signal, at most
  * timeout_ms (negative: until the session has work again). Returns false if the lease is lost. */
-bool session_turn(struct session *session, int timeout_ms);
+bool session_turn(struct lease_session *session, int timeout_ms);
 /* Frees the session, and leaves the lease to expire. Zeroed memory is fine. */
-void session_release(struct session *session);
+void session_release(struct lease_session *session);
 /* Ends the lease, if a server answers. Zeroed memory is fine. */
-void session_close(struct session *session);
+void session_close(struct lease_session *session);
 
 #endif

@@ -10,7 +10,7 @@
 #define AGAIN_REFUSED_MS 2000 /* after a failed login, which costs the server a password hash */
 #define RESPONSE_WAIT_MIN_MS 500
 
-static void note_renewal(struct session *session, int64_t sent_ms, int64_t ttl_s)
+static void note_renewal(struct lease_session *session, int64_t sent_ms, int64_t ttl_s)
 {
     session->ttl_s = ttl_s < 0 ? 0 : ttl_s;
     int64_t ttl_ms = (session->ttl_s < INT_MAX ? session->ttl_s : INT_MAX) * 1000;
@@ -20,7 +20,7 @@ static void note_renewal(struct session *session, int64_t sent_ms, int64_t ttl_s
     session->failure = (struct err){0};
 }
 
-enum err_code session_open(struct session *session, struct remote *remote, int64_t ttl_s,
+enum err_code session_open(struct lease_session *session, struct remote *remote, int64_t ttl_s,
                            struct err *err)
 {
     struct arena arena = {0};
@@ -32,7 +32,7 @@ enum err_code session_open(struct session *session, struct remote *remote, int64
                     &kv__lease_grant_response__descriptor, &arena, err);
     enum err_code code = response ? ERR_OK : err->code;
     if (response) {
-        *session = (struct session){.lease = response->id, .remote = remote};
+        *session = (struct lease_session){.lease = response->id, .remote = remote};
         note_renewal(session, sent_ms, response->ttl);
     }
     arena_release(&arena);
@@ -40,7 +40,8 @@ enum err_code session_open(struct session *session, struct remote *remote, int64
 }
 
 /* A response is to the last renewal that was sent: there is never more than one. */
-static enum err_code take_response(struct session *session, struct bytes message, struct err *err)
+static enum err_code take_response(struct lease_session *session, struct bytes message,
+                                   struct err *err)
 {
     struct arena arena = {0};
     const Kv__LeaseKeepAliveResponse *response =
@@ -54,14 +55,15 @@ static enum err_code take_response(struct session *session, struct bytes message
     return code;
 }
 
-enum err_code session_adopt(struct session *session, struct remote *remote, int64_t lease,
+enum err_code session_adopt(struct lease_session *session, struct remote *remote, int64_t lease,
                             struct err *err)
 {
     struct buf packed = {0}, response = {0};
     Kv__LeaseKeepAliveRequest request = KV__LEASE_KEEP_ALIVE_REQUEST__INIT;
     request.id = lease;
     message_append(&request.base, &packed);
-    *session = (struct session){.lease = lease, .remote = remote, .sent_ms = deadline_now_ms()};
+    *session =
+        (struct lease_session){.lease = lease, .remote = remote, .sent_ms = deadline_now_ms()};
     enum err_code code = remote_ask(remote, LEASE("LeaseKeepAlive"), buf_bytes(&packed),
                                     REMOTE_REPEATED, &response, err);
     if (code == ERR_OK)
@@ -73,7 +75,7 @@ enum err_code session_adopt(struct session *session, struct remote *remote, int6
 
 /* Returns when the renewal that was sent is given up for another endpoint. Two thirds of the TTL
  * are left when it is sent, which is enough for four attempts. */
-static int64_t response_deadline_ms(const struct session *session)
+static int64_t response_deadline_ms(const struct lease_session *session)
 {
     if (!remote_has_alternative(session->remote))
         return DEADLINE_NONE;
@@ -83,7 +85,7 @@ static int64_t response_deadline_ms(const struct session *session)
 }
 
 /* Takes the response to the last renewal, or notes that none will come. */
-static void check_renewal(struct session *session)
+static void check_renewal(struct lease_session *session)
 {
     struct remote_stream *stream = &session->stream;
     struct bytes message;
@@ -103,7 +105,7 @@ static void check_renewal(struct session *session)
     }
 }
 
-static enum err_code open_stream(struct session *session, struct err *err)
+static enum err_code open_stream(struct lease_session *session, struct err *err)
 {
     /* Dialing must not delay the news that the lease is lost. */
     enum err_code code =
@@ -113,7 +115,7 @@ static enum err_code open_stream(struct session *session, struct err *err)
     return code;
 }
 
-static void renew(struct session *session)
+static void renew(struct lease_session *session)
 {
     struct remote_stream *stream = &session->stream;
     if (session->sent_ms || deadline_left_ms(session->next_ms) ||
@@ -132,7 +134,7 @@ static void renew(struct session *session)
     session->sent_ms = now_ms;
 }
 
-bool session_turn(struct session *session, int timeout_ms)
+bool session_turn(struct lease_session *session, int timeout_ms)
 {
     check_renewal(session); /* other calls on the remote may have received the response */
     renew(session);
@@ -147,14 +149,14 @@ bool session_turn(struct session *session, int timeout_ms)
     return deadline_now_ms() < session->alive_until_ms;
 }
 
-void session_release(struct session *session)
+void session_release(struct lease_session *session)
 {
     remote_stream_close(&session->stream);
     buf_release(&session->response);
     session->remote = NULL;
 }
 
-void session_close(struct session *session)
+void session_close(struct lease_session *session)
 {
     struct remote *remote = session->remote;
     struct arena arena = {0};

@@ -16,7 +16,7 @@ struct cell {
     struct buf text;
 };
 
-struct layout {
+struct table_layout {
     size_t count;
     size_t widths[TABLE_COLUMNS_MAX];
     bool is_omitted[TABLE_COLUMNS_MAX];
@@ -59,7 +59,7 @@ static size_t width_of(struct bytes text, bool is_terminal)
     return size;
 }
 
-static bool is_too_wide(const struct layout *layout)
+static bool is_too_wide(const struct table_layout *layout)
 {
     size_t total = 0;
     for (size_t i = 0; i < layout->count - layout->has_notes_below; i++)
@@ -68,9 +68,9 @@ static bool is_too_wide(const struct layout *layout)
     return total - GAP > style_screen_of(STDOUT_FILENO).columns;
 }
 
-static struct layout narrowed(const struct table *table, const struct layout *full)
+static struct table_layout narrowed(const struct table *table, const struct table_layout *full)
 {
-    struct layout layout = *full;
+    struct table_layout layout = *full;
     for (const char *const *title = table->optional; *title && is_too_wide(&layout); title++) {
         for (size_t i = 0; i < layout.count; i++)
             layout.is_omitted[i] |= strcmp(table->titles[i], *title) == 0;
@@ -79,9 +79,9 @@ static struct layout narrowed(const struct table *table, const struct layout *fu
     return is_too_wide(&layout) ? *full : layout;
 }
 
-static struct layout layout_of(const struct table *table)
+static struct table_layout layout_of(const struct table *table)
 {
-    struct layout layout = {.is_terminal = isatty(STDOUT_FILENO)};
+    struct table_layout layout = {.is_terminal = isatty(STDOUT_FILENO)};
     size_t count;
     const struct cell *cells = cells_of(table, &count);
     for (; layout.count < TABLE_COLUMNS_MAX && table->titles[layout.count]; layout.count++)
@@ -98,7 +98,7 @@ static struct layout layout_of(const struct table *table)
 }
 
 /* row is NULL for the header. */
-static void format_row(const struct table *table, const struct layout *layout,
+static void format_row(const struct table *table, const struct table_layout *layout,
                        const struct cell *row, struct buf *ret)
 {
     size_t padding = 0, columns = layout->count - layout->has_notes_below;
@@ -119,7 +119,8 @@ static void format_row(const struct table *table, const struct layout *layout,
     }
 }
 
-static void format_omitted(const struct table *table, const struct layout *layout, struct buf *ret)
+static void format_omitted(const struct table *table, const struct table_layout *layout,
+                           struct buf *ret)
 {
     struct buf text = {0};
     for (size_t i = 0; i < layout->omitted_count; i++)
@@ -131,7 +132,7 @@ static void format_omitted(const struct table *table, const struct layout *layou
 
 void table_format(struct table *table, struct buf *ret)
 {
-    struct layout layout = layout_of(table);
+    struct table_layout layout = layout_of(table);
     size_t count;
     const struct cell *cells = cells_of(table, &count);
     format_row(table, &layout, NULL, ret);

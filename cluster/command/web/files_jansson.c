@@ -64,7 +64,7 @@ static enum err_code add_folder(struct web_call *call, struct history_scope scop
 }
 
 /* What the parameters "path" and "at" name. */
-struct target {
+struct file_target {
     struct bytes path;
     struct revision_argument at;
     const struct history_state *file; /* NULL: there is none */
@@ -72,10 +72,10 @@ struct target {
 };
 
 /* A path that ends with '/' is a file only with the parameter "file". */
-static enum err_code find_target(struct web_call *call, struct target *ret)
+static enum err_code find_target(struct web_call *call, struct file_target *ret)
 {
     struct history_difference found = {0};
-    *ret = (struct target){.path = call_path(call)};
+    *ret = (struct file_target){.path = call_path(call)};
     struct history_scope scope = revision_argument_scope(ret->path);
     enum err_code code = call_revision(call, "at", "now", &scope, REVISION_TO_READ, &ret->at);
     if (!code && ret->path.size &&
@@ -196,7 +196,7 @@ static enum err_code add_state(struct web_call *call, struct bytes path,
 
 enum err_code web_files(struct web_call *call)
 {
-    struct target target;
+    struct file_target target;
     enum err_code code = find_target(call, &target);
     if (!code)
         code = add_state(call, target.path, &target.at, target.file);
@@ -204,7 +204,7 @@ enum err_code web_files(struct web_call *call)
     return code;
 }
 
-static enum err_code read_download(struct web_call *call, const struct target *target)
+static enum err_code read_download(struct web_call *call, const struct file_target *target)
 {
     bool is_shown;
     if (!target->file || !can_download(target->file))
@@ -220,7 +220,7 @@ static enum err_code read_download(struct web_call *call, const struct target *t
 
 enum err_code web_download(struct web_call *call)
 {
-    struct target target;
+    struct file_target target;
     enum err_code code = find_target(call, &target);
     if (!code)
         code = read_download(call, &target);

@@ -52,7 +52,8 @@ enum extent_fragment extent_fragment_of(const struct history_difference *differe
     return before->size ? EXTENT_FRAGMENT_REPLACEMENT : EXTENT_FRAGMENT_NEW;
 }
 
-static enum extent_kind add_file(struct extent *extent, const struct history_difference *difference)
+static enum extent_kind add_file(struct change_extent *extent,
+                                 const struct history_difference *difference)
 {
     const struct history_state *before = &difference->before, *after = &difference->after;
     if (!difference->is_directory && temp_name_is_swap(difference->key)) {
@@ -99,7 +100,7 @@ static void add_prefixes(struct buf *prefixes, struct buf *last,
     last->size--;
 }
 
-static void add_difference(struct extent *extent, struct bytes folder,
+static void add_difference(struct change_extent *extent, struct bytes folder,
                            const struct history_difference *difference)
 {
     size_t files_size = extent->edited.size + extent->leased.size;
@@ -130,7 +131,8 @@ static void sort(struct buf *list, size_t item_size)
         qsort(list->data, list->size / item_size, item_size, hash_compare);
 }
 
-void extent_add(struct extent *extent, struct bytes folder, const struct history_result *page)
+void extent_add(struct change_extent *extent, struct bytes folder,
+                const struct history_result *page)
 {
     CHECK(!extent->is_complete);
     for (size_t i = 0; page && i < page->count; i++)
@@ -148,7 +150,7 @@ void extent_add(struct extent *extent, struct bytes folder, const struct history
     sort(&extent->leased, sizeof(struct file));
 }
 
-void extent_release(struct extent *extent)
+void extent_release(struct change_extent *extent)
 {
     buf_release(&extent->fragment_key);
     buf_release(&extent->last);
@@ -158,7 +160,7 @@ void extent_release(struct extent *extent)
     buf_release(&extent->last_file);
     buf_release(&extent->edited);
     buf_release(&extent->leased);
-    *extent = (struct extent){0};
+    *extent = (struct change_extent){0};
 }
 
 /* ---- queries ---- */
@@ -170,7 +172,7 @@ static bool has_prefix(const struct buf *prefixes, struct bytes prefix)
            bsearch(&hash, prefixes->data, prefixes->size / sizeof hash, sizeof hash, hash_compare);
 }
 
-bool extent_touches(const struct extent *extent, struct bytes prefix)
+bool extent_touches(const struct change_extent *extent, struct bytes prefix)
 {
     CHECK(extent->is_complete);
     if (extent->kind == EXTENT_UNKNOWN || prefix.size == 0)
@@ -178,7 +180,7 @@ bool extent_touches(const struct extent *extent, struct bytes prefix)
     return has_prefix(&extent->prefixes, prefix);
 }
 
-bool extent_changes_files(const struct extent *extent, struct bytes prefix)
+bool extent_changes_files(const struct change_extent *extent, struct bytes prefix)
 {
     CHECK(extent->is_complete);
     if (extent->kind == EXTENT_UNKNOWN || prefix.size == 0)
@@ -186,13 +188,13 @@ bool extent_changes_files(const struct extent *extent, struct bytes prefix)
     return has_prefix(&extent->file_prefixes, prefix);
 }
 
-bool extent_has_edits(const struct extent *extent)
+bool extent_has_edits(const struct change_extent *extent)
 {
     CHECK(extent->is_complete);
     return extent->kind == EXTENT_UNKNOWN || extent->edited.size;
 }
 
-bool extent_has_transients(const struct extent *extent)
+bool extent_has_transients(const struct change_extent *extent)
 {
     CHECK(extent->is_complete);
     return extent->kind == EXTENT_UNKNOWN || extent->leased.size || extent->swap_files.size;
@@ -208,12 +210,12 @@ static const struct file *find_file(const struct buf *list, uint64_t path)
 /* Returns the files by which attempts are compared. Keys with a lease count only if there are no
  * edits. Otherwise a heartbeat key, which is rewritten all the time, would make each repeat of a
  * change look like a different change. */
-static const struct buf *summarized_files(const struct extent *extent)
+static const struct buf *summarized_files(const struct change_extent *extent)
 {
     return extent_has_edits(extent) ? &extent->edited : &extent->leased;
 }
 
-void extent_summarize(const struct extent *extent, struct rollout_change *ret)
+void extent_summarize(const struct change_extent *extent, struct rollout_change *ret)
 {
     const struct buf *list = summarized_files(extent);
     *ret = (struct rollout_change){.count = count_of(list)};
@@ -225,13 +227,13 @@ void extent_summarize(const struct extent *extent, struct rollout_change *ret)
     }
 }
 
-bool extent_has_sample(const struct extent *extent, struct rollout_sample sample)
+bool extent_has_sample(const struct change_extent *extent, struct rollout_sample sample)
 {
     const struct file *file = find_file(summarized_files(extent), sample.path);
     return file ? file->sample.content == sample.content : extent->kind == EXTENT_UNKNOWN;
 }
 
-bool extent_contains(const struct extent *extent, const struct rollout_change *change)
+bool extent_contains(const struct change_extent *extent, const struct rollout_change *change)
 {
     struct rollout_change own;
     extent_summarize(extent, &own);
@@ -251,7 +253,8 @@ static bool is_taken_back(const struct file *file, const struct file *now)
     return !now || !(now->aspects & decisive);
 }
 
-enum extent_fate extent_fate_in(const struct extent *extent, const struct extent *later)
+enum extent_fate extent_fate_in(const struct change_extent *extent,
+                                const struct change_extent *later)
 {
     size_t count = count_of(&extent->edited), withdrawn = 0, originals = 0, withdrawn_originals = 0;
     bool is_overwritten = false;
@@ -272,7 +275,7 @@ enum extent_fate extent_fate_in(const struct extent *extent, const struct extent
     return is_overwritten ? EXTENT_OVERWRITTEN : EXTENT_KEPT;
 }
 
-bool extent_shares_edits(const struct extent *extent, const struct extent *other)
+bool extent_shares_edits(const struct change_extent *extent, const struct change_extent *other)
 {
     CHECK(extent->is_complete && other->is_complete);
     for (size_t i = 0; i < count_of(&extent->edited); i++)

@@ -29,7 +29,7 @@ struct history_difference;
 enum extent_fragment extent_fragment_of(const struct history_difference *difference);
 
 /* Zeroed memory has no differences yet. */
-struct extent {
+struct change_extent {
     enum extent_kind kind;
     bool is_complete;              /* the last page was added */
     enum extent_fragment fragment; /* the highest kind that was found */
@@ -47,28 +47,29 @@ struct extent {
 
 /* Adds the next page of a HISTORY_DIFF query with want_digests for folder. page is NULL if the
  * query has failed. */
-void extent_add(struct extent *extent, struct bytes folder, const struct history_result *page);
+void extent_add(struct change_extent *extent, struct bytes folder,
+                const struct history_result *page);
 /* Afterwards it is like zeroed memory. */
-void extent_release(struct extent *extent);
+void extent_release(struct change_extent *extent);
 
 /* ---- The rest needs complete extents. For EXTENT_UNKNOWN, each predicate is true. ---- */
 
 /* Returns true if anything below prefix differs. prefix is a host's, and overlaps the folder. */
-bool extent_touches(const struct extent *extent, struct bytes prefix);
+bool extent_touches(const struct change_extent *extent, struct bytes prefix);
 /* Returns true if more differs below prefix than times, link counts and swap files. */
-bool extent_changes_files(const struct extent *extent, struct bytes prefix);
+bool extent_changes_files(const struct change_extent *extent, struct bytes prefix);
 /* Returns true if more differs than times, swap files and keys with a lease. */
-bool extent_has_edits(const struct extent *extent);
+bool extent_has_edits(const struct change_extent *extent);
 /* Returns true if a swap file or a key with a lease differs. */
-bool extent_has_transients(const struct extent *extent);
+bool extent_has_transients(const struct change_extent *extent);
 
 /* These three are about the edited files, or if there are none, about the keys with a lease. A
  * summary has their number, a digest, and a few samples: hashes of a path and of its new
  * content. */
-void extent_summarize(const struct extent *extent, struct rollout_change *ret);
-bool extent_has_sample(const struct extent *extent, struct rollout_sample sample);
+void extent_summarize(const struct change_extent *extent, struct rollout_change *ret);
+bool extent_has_sample(const struct change_extent *extent, struct rollout_sample sample);
 /* Returns false if extent certainly lacks a part of change. */
-bool extent_contains(const struct extent *extent, const struct rollout_change *change);
+bool extent_contains(const struct change_extent *extent, const struct rollout_change *change);
 
 /* What has become of the edits of an extent in a later state. An edit of the content is taken back
  * if the old content is there again. An edit of only attributes is taken back if these attributes
@@ -81,8 +82,9 @@ enum extent_fate {
 };
 
 /* Both extents begin at the same state. */
-enum extent_fate extent_fate_in(const struct extent *extent, const struct extent *later);
+enum extent_fate extent_fate_in(const struct change_extent *extent,
+                                const struct change_extent *later);
 /* Both extents begin at the same state. Returns true if a file is edited in both. */
-bool extent_shares_edits(const struct extent *extent, const struct extent *other);
+bool extent_shares_edits(const struct change_extent *extent, const struct change_extent *other);
 
 #endif

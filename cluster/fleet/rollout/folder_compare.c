@@ -1,7 +1,7 @@
 /* Compares states of the folder, one page in a turn. */
 #include "cluster/fleet/rollout/folder_internal.h"
 
-kv_rev folder_readable(const struct work *work, kv_rev revision)
+kv_rev folder_readable(const struct folder_work *work, kv_rev revision)
 {
     const struct rollout_record *record = &work->record;
     kv_rev unchanged = folder_unchanged_through(work), pin = 0;
@@ -21,11 +21,11 @@ void folder_diff_release(struct folder_diff *diff)
 /* Returns the differences from the revision from to any revision between least and most. It reuses
  * diff if that fits, and otherwise begins again with most. Until the result is complete, it
  * requests the next page and returns NULL. */
-static const struct extent *compare(struct work *work, struct folder_diff *diff, kv_rev from,
-                                    kv_rev least, kv_rev most)
+static const struct change_extent *compare(struct folder_work *work, struct folder_diff *diff,
+                                           kv_rev from, kv_rev least, kv_rev most)
 {
     struct rollout_folder *folder = work->folder;
-    const struct extent *extent = &diff->extent;
+    const struct change_extent *extent = &diff->extent;
     bool is_outdated = extent->is_complete && diff->to < least;
     if (diff->from != from || diff->to > most || is_outdated) {
         folder_diff_release(diff);
@@ -51,27 +51,28 @@ static const struct extent *compare(struct work *work, struct folder_diff *diff,
     return NULL;
 }
 
-const struct extent *folder_compare_target(struct work *work)
+const struct change_extent *folder_compare_target(struct folder_work *work)
 {
     CHECK(rollout_has_target(&work->record));
     return compare(work, &work->folder->change, work->record.base, 0,
                    folder_unchanged_through(work));
 }
 
-const struct extent *folder_compare_others(struct work *work)
+const struct change_extent *folder_compare_others(struct folder_work *work)
 {
     kv_rev last = work->edits.last_of_others;
     CHECK(work->record.base && work->record.base < last);
     return compare(work, &work->folder->others, work->record.base, last, last);
 }
 
-const struct extent *folder_compare_later(struct work *work, kv_rev least, kv_rev most)
+const struct change_extent *folder_compare_later(struct folder_work *work, kv_rev least,
+                                                 kv_rev most)
 {
     CHECK(work->record.base);
     return compare(work, &work->folder->later, work->record.base, least, most);
 }
 
-const struct extent *folder_compare_waiting(struct work *work, kv_rev least)
+const struct change_extent *folder_compare_waiting(struct folder_work *work, kv_rev least)
 {
     kv_rev from = folder_unchanged_through(work);
     CHECK(work->stored->changed);
@@ -82,7 +83,7 @@ const struct extent *folder_compare_waiting(struct work *work, kv_rev least)
 
 /* Returns true if the query has failed because a compaction came after its revisions were chosen,
  * and a pin or a newer revision may be readable instead. */
-static bool was_overtaken(const struct work *work, const struct folder_diff *diff)
+static bool was_overtaken(const struct folder_work *work, const struct folder_diff *diff)
 {
     const struct task *task = &work->folder->task;
     return task->code == ERR_COMPACTED &&
@@ -91,7 +92,7 @@ static bool was_overtaken(const struct work *work, const struct folder_diff *dif
             (diff->is_to_newest && folder_is_compacted(work, diff->to)));
 }
 
-void folder_on_compared(struct work *work)
+void folder_on_compared(struct folder_work *work)
 {
     struct rollout_folder *folder = work->folder;
     const struct task *task = &folder->task;

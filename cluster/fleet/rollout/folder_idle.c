@@ -9,7 +9,7 @@
 
 /* Returns true if the waiting changes may be in the middle of replacing a file (a gap,
  * cluster/fleet/gaps.h): the file was just removed, or an unfinished file has taken its place. */
-static bool is_in_gap(const struct work *work, const struct extent *waiting)
+static bool is_in_gap(const struct folder_work *work, const struct change_extent *waiting)
 {
     struct rollout_folder *folder = work->folder;
     folder_observe(work, &folder->removals, waiting->removals);
@@ -20,7 +20,7 @@ static bool is_in_gap(const struct work *work, const struct extent *waiting)
     return has_recent_removal || waiting->fragment == EXTENT_FRAGMENT_REPLACEMENT;
 }
 
-enum readiness folder_examine_waiting(struct work *work)
+enum readiness folder_examine_waiting(struct folder_work *work)
 {
     struct rollout_folder *folder = work->folder;
     const struct kv_item *changed = work->stored->changed;
@@ -37,7 +37,7 @@ enum readiness folder_examine_waiting(struct work *work)
      * last edit. If it has found only swap files and unfinished files, any change can add more, so
      * it must reach the last change. */
     bool has_files = folder->waiting.extent.kind >= EXTENT_FILES;
-    const struct extent *waiting = folder_compare_waiting(
+    const struct change_extent *waiting = folder_compare_waiting(
         work, has_files && !is_quiet ? work->edits.last : changed->mod_revision);
     if (!waiting)
         return READINESS_UNKNOWN;
@@ -50,7 +50,7 @@ enum readiness folder_examine_waiting(struct work *work)
     return READINESS_SCRATCH;
 }
 
-static bool has_wider_host(const struct work *work, const struct roster_view *roster)
+static bool has_wider_host(const struct folder_work *work, const struct roster_view *roster)
 {
     struct bytes name = buf_bytes(&work->folder->name);
     for (size_t i = 0; i < roster->count; i++) {
@@ -64,7 +64,7 @@ static bool has_wider_host(const struct work *work, const struct roster_view *ro
 /* For waiting changes that have left only swap files and unfinished files, or nothing. Returns true
  * if they need an attempt all the same, because ignoring them would hold back more than those
  * files. An attempt without any difference needs no host, and is confirmed at once. */
-static bool needs_attempt(const struct work *work, const struct roster_view *roster)
+static bool needs_attempt(const struct folder_work *work, const struct roster_view *roster)
 {
     const struct rollout_record *record = &work->record;
     const struct folder_diff *waiting = &work->folder->waiting;
@@ -82,7 +82,7 @@ static bool needs_attempt(const struct work *work, const struct roster_view *ros
            folder_is_compacted(work, waiting->from) || has_wider_host(work, roster);
 }
 
-static void handle_scratch(struct work *work)
+static void handle_scratch(struct folder_work *work)
 {
     kv_rev last = work->stored->changed->mod_revision;
     const struct roster_view *roster = roster_view(work->turn->roster, work->turn->now_ms);
@@ -98,7 +98,7 @@ static void handle_scratch(struct work *work)
     }
 }
 
-bool folder_has_waiting(const struct work *work)
+bool folder_has_waiting(const struct folder_work *work)
 {
     const struct kv_item *changed = work->stored->changed;
     bool holds_compacted =
@@ -107,7 +107,7 @@ bool folder_has_waiting(const struct work *work)
                        work->turn->now_ms >= work->folder->ignored_until_ms);
 }
 
-void folder_work_idle(struct work *work)
+void folder_work_idle(struct folder_work *work)
 {
     const struct rollout_record *record = &work->record;
     if (folder_defers_attempts(work))

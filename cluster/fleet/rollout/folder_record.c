@@ -11,7 +11,7 @@
 
 /* ---- writing ---- */
 
-bool folder_is_stored(const struct work *work)
+bool folder_is_stored(const struct folder_work *work)
 {
     struct buf value = {0};
     rollout_record_encode(&work->record, &value);
@@ -20,7 +20,7 @@ bool folder_is_stored(const struct work *work)
     return is_equal;
 }
 
-bool folder_is_progress_due(const struct work *work)
+bool folder_is_progress_due(const struct folder_work *work)
 {
     return work->turn->now_ms - work->folder->written_ms >= PROGRESS_PAUSE_MS &&
            !folder_is_stored(work);
@@ -47,7 +47,7 @@ void folder_require_unchanged(struct rollout_folder *folder, const struct kv_ite
     fleet_txn_require(&folder->task.txn, item->key, KV_COMPARE_MOD, KV_EQUAL, item->mod_revision);
 }
 
-void folder_delete_mark(struct work *work)
+void folder_delete_mark(struct folder_work *work)
 {
     struct buf key = {0};
     const struct kv_item *changed = work->stored->changed;
@@ -59,13 +59,13 @@ void folder_delete_mark(struct work *work)
     work->record.ignored = 0;
 }
 
-void folder_delete_admitted(struct work *work)
+void folder_delete_admitted(struct folder_work *work)
 {
     if (work->stored->admitted && !rollout_is_going_back(&work->record))
         fleet_txn_delete(&work->folder->task.txn, work->stored->admitted->key);
 }
 
-static void delete_from_list(struct work *work)
+static void delete_from_list(struct folder_work *work)
 {
     const struct kv_item *folders = work->stored->folders;
     struct buf rest = {0};
@@ -83,7 +83,7 @@ static void delete_from_list(struct work *work)
     buf_release(&rest);
 }
 
-void folder_submit(struct work *work)
+void folder_submit(struct folder_work *work)
 {
     const struct kv_item *pauses = work->stored->pauses;
     folder_require_unchanged(work->folder, work->stored->record);
@@ -94,7 +94,7 @@ void folder_submit(struct work *work)
     task_write(&work->folder->task);
 }
 
-void folder_write_record(struct work *work)
+void folder_write_record(struct folder_work *work)
 {
     struct buf value = {0};
     struct rollout_record checked;
@@ -107,7 +107,7 @@ void folder_write_record(struct work *work)
 
 /* ---- transitions ---- */
 
-void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev undo)
+void folder_add_result(struct folder_work *work, enum rollout_outcome outcome, kv_rev undo)
 {
     static const char *const texts[] = {"is confirmed", "was promoted", "was undone: ",
                                         "has failed, and was not undone: ", "was withdrawn"};
@@ -148,7 +148,7 @@ void folder_add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
                       (int)cause.size, result->cause);
 }
 
-void folder_enter_idle(struct work *work)
+void folder_enter_idle(struct folder_work *work)
 {
     struct rollout_record *record = &work->record;
     record->state = ROLLOUT_IDLE;
@@ -166,7 +166,7 @@ void folder_enter_idle(struct work *work)
 /* A policy for one change (is_once) ends here, unless later changes wait. If the mark
  * (changed/FOLDER) spans both confirmed and later changes, the mark has to stay, and base then
  * tells where the later changes begin. */
-void folder_confirm(struct work *work, kv_rev revision, bool is_unset)
+void folder_confirm(struct folder_work *work, kv_rev revision, bool is_unset)
 {
     struct rollout_record *record = &work->record;
     const struct kv_item *changed = work->stored->changed;
@@ -193,7 +193,7 @@ void folder_confirm(struct work *work, kv_rev revision, bool is_unset)
 
 /* If no changes wait, as for a retry, the target is the newest revision. It has the same files as
  * the last target, but its number tells the two attempts apart. */
-void folder_take_changes(struct work *work)
+void folder_take_changes(struct folder_work *work)
 {
     struct rollout_record *record = &work->record;
     const struct kv_item *changed = work->stored->changed;
@@ -210,7 +210,7 @@ void folder_take_changes(struct work *work)
     record->progress = (struct rollout_progress){0};
 }
 
-void folder_start_attempt(struct work *work)
+void folder_start_attempt(struct folder_work *work)
 {
     folder_take_changes(work);
     folder_delete_mark(work);
@@ -218,7 +218,7 @@ void folder_start_attempt(struct work *work)
     folder_write_record(work);
 }
 
-void folder_start_undo(struct work *work, const char *cause)
+void folder_start_undo(struct folder_work *work, const char *cause)
 {
     work->record.state = ROLLOUT_UNDOING;
     if (work->record.progress.wait >= ROLLOUT_WAIT_PAUSED)

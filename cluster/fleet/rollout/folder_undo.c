@@ -15,7 +15,7 @@
 
 /* ---- requests ---- */
 
-static void restore(struct work *work, kv_rev unchanged_since, struct bytes kept_paths)
+static void restore(struct folder_work *work, kv_rev unchanged_since, struct bytes kept_paths)
 {
     struct rollout_folder *folder = work->folder;
     const struct rollout_record *record = &work->record;
@@ -38,7 +38,7 @@ static void restore(struct work *work, kv_rev unchanged_since, struct bytes kept
     buf_release(&message);
 }
 
-void folder_on_restored(struct work *work)
+void folder_on_restored(struct folder_work *work)
 {
     struct rollout_folder *folder = work->folder;
     const struct task *task = &folder->task;
@@ -61,7 +61,7 @@ void folder_on_restored(struct work *work)
 
 /* Reads the note of the first change after the target. That change may be the undo although no
  * response has said so: an earlier leader may have made it, or it may have outlived its timeout. */
-static void identify_change(struct work *work)
+static void identify_change(struct folder_work *work)
 {
     work->folder->request = FOLDER_IDENTIFY;
     task_query(&work->folder->task,
@@ -95,7 +95,7 @@ void folder_on_identified(struct rollout_folder *folder)
 /* Ends the attempt as ROLLOUT_FAILED. reason says why nothing was undone, or is "". It is appended
  * to the cause, and separately to the log line, whose copy of the cause is cut where the output of
  * a hook begins. */
-static void end_failed(struct work *work, const char *reason)
+static void end_failed(struct folder_work *work, const char *reason)
 {
     struct rollout_record *record = &work->record;
     char *cause = record->results[0].cause;
@@ -111,7 +111,7 @@ static void end_failed(struct work *work, const char *reason)
 
 /* Confirms the restored folder. A confirmation sends the undo to all hosts together, so during a
  * way back it waits until the last wave has ended. */
-static void confirm_undo(struct work *work, kv_rev undo)
+static void confirm_undo(struct folder_work *work, kv_rev undo)
 {
     struct rollout_record *record = &work->record;
     if (!rollout_is_going_back(record)) {
@@ -127,12 +127,12 @@ static void confirm_undo(struct work *work, kv_rev undo)
 /* Records the result after the rollback. A rollback leaves swap files and keys with a lease as they
  * are, and these may be the cause of the failure. So the restored folder is confirmed only if it
  * equals the confirmed state. Otherwise it needs an attempt of its own. */
-static void end_rolled_back(struct work *work)
+static void end_rolled_back(struct folder_work *work)
 {
     const struct kv_item *changed = work->stored->changed;
     kv_rev undo = work->edits.last_rollback;
     bool is_last = !changed || changed->mod_revision == undo;
-    const struct extent *rest =
+    const struct change_extent *rest =
         folder_compare_later(work, undo, is_last ? work->stored->revision : undo);
     if (!rest)
         return;
@@ -155,9 +155,9 @@ static void end_rolled_back(struct work *work)
 }
 
 /* The restore has succeeded without changing anything. */
-static void end_unchanged(struct work *work)
+static void end_unchanged(struct folder_work *work)
 {
-    const struct extent *change = folder_compare_target(work);
+    const struct change_extent *change = folder_compare_target(work);
     if (change && extent_has_transients(change))
         end_failed(work, "; keys with a lease and swap files are not undone");
     else if (change)
@@ -166,7 +166,7 @@ static void end_unchanged(struct work *work)
 
 /* ---- turns ---- */
 
-static void try_restore(struct work *work)
+static void try_restore(struct folder_work *work)
 {
     struct rollout_folder *folder = work->folder;
     struct rollout_record *record = &work->record;
@@ -177,7 +177,7 @@ static void try_restore(struct work *work)
         record->progress.wait = ROLLOUT_WAIT_SPACE;
         folder_write_record(work);
     } else if (work->are_edits_recorded && !record->is_aborted) {
-        const struct extent *later =
+        const struct change_extent *later =
             folder_compare_later(work, record->target, work->stored->revision);
         if (later)
             restore(work, folder->later.to, buf_bytes(&later->swap_files));
@@ -186,14 +186,14 @@ static void try_restore(struct work *work)
     }
 }
 
-bool folder_has_several_jobs(const struct work *work)
+bool folder_has_several_jobs(const struct folder_work *work)
 {
     kv_rev other = work->edits.last_of_others;
     return other > work->record.base && other > work->record.reverted &&
            !MUTANT(ROLLOUT_UNDOES_OTHER_JOBS);
 }
 
-static bool may_job_continue(const struct work *work)
+static bool may_job_continue(const struct folder_work *work)
 {
     const struct rollout_edits *edits = &work->edits;
     return edits->last > work->record.base && edits->last != edits->last_command &&
@@ -203,11 +203,11 @@ static bool may_job_continue(const struct work *work)
 
 /* Undoes the attempt, unless that would remove edits of another job. Several jobs alone do not
  * prevent the undo, because the last job may have taken back all edits of the others. */
-static void undo_unless_shared(struct work *work)
+static void undo_unless_shared(struct folder_work *work)
 {
     if (folder_has_several_jobs(work)) {
-        const struct extent *change = folder_compare_target(work);
-        const struct extent *others = change ? folder_compare_others(work) : NULL;
+        const struct change_extent *change = folder_compare_target(work);
+        const struct change_extent *others = change ? folder_compare_others(work) : NULL;
         if (!others)
             return;
         if (extent_shares_edits(change, others)) {
@@ -223,7 +223,7 @@ static void undo_unless_shared(struct work *work)
     }
 }
 
-static void undo_job(struct work *work)
+static void undo_job(struct folder_work *work)
 {
     struct rollout_record *record = &work->record;
     enum undo undo = work->folder->undo;
@@ -242,7 +242,7 @@ static void undo_job(struct work *work)
 }
 
 /* Without recorded edits, any change after the target prevents the undo. */
-static void undo_target(struct work *work)
+static void undo_target(struct folder_work *work)
 {
     struct rollout_folder *folder = work->folder;
     const struct kv_item *changed = work->stored->changed;
@@ -261,7 +261,7 @@ static void undo_target(struct work *work)
     }
 }
 
-void folder_work_undoing(struct work *work)
+void folder_work_undoing(struct folder_work *work)
 {
     if (work->are_edits_recorded)
         undo_job(work);

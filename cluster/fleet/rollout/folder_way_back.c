@@ -7,7 +7,7 @@
 #include "cluster/fleet/rollout/waves.h"
 #include "proto/base/hash.h"
 
-void folder_begin_way_back(struct work *work, const struct rollout_admitted *admitted)
+void folder_begin_way_back(struct folder_work *work, const struct rollout_admitted *admitted)
 {
     uint32_t count = (uint32_t)(admitted->hosts.size / ROLLOUT_ADMISSION_SIZE);
     CHECK(count && !rollout_is_going_back(&work->record));
@@ -15,7 +15,7 @@ void folder_begin_way_back(struct work *work, const struct rollout_admitted *adm
         .listed = work->stored->admitted->mod_revision, .total = count, .left = count};
 }
 
-void folder_end_way_back(struct work *work)
+void folder_end_way_back(struct folder_work *work)
 {
     struct rollout_record *record = &work->record;
     record->way_back = (struct rollout_way_back){0};
@@ -25,7 +25,7 @@ void folder_end_way_back(struct work *work)
     folder_write_record(work);
 }
 
-static void store_decision(struct work *work, struct rollout_admitted list,
+static void store_decision(struct folder_work *work, struct rollout_admitted list,
                            const struct way_back_decision *decision)
 {
     struct rollout_way_back *way_back = &work->record.way_back;
@@ -40,7 +40,7 @@ static void store_decision(struct work *work, struct rollout_admitted list,
         folder_write_record(work);
 }
 
-void folder_work_way_back(struct work *work)
+void folder_work_way_back(struct folder_work *work)
 {
     struct rollout_folder *folder = work->folder;
     const struct kv_item *stored = work->stored->admitted;

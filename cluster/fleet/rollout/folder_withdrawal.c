@@ -11,14 +11,14 @@
 
 /* Returns the last edit that must be examined, because it ends the attempt if it has taken a change
  * back; or 0. */
-static kv_rev last_possible_withdrawal(const struct work *work)
+static kv_rev last_possible_withdrawal(const struct folder_work *work)
 {
     if (!work->are_edits_recorded || MUTANT(ROLLOUT_IGNORES_WITHDRAWAL))
         return 0;
     return work->folder->races < RACES_MAX ? work->edits.last : work->edits.last_command;
 }
 
-static void note_withdrawn(struct work *work)
+static void note_withdrawn(struct folder_work *work)
 {
     struct rollout_result *withdrawn = &work->record.withdrawn;
     *withdrawn = rollout_result_so_far(&work->record);
@@ -31,7 +31,7 @@ static void note_withdrawn(struct work *work)
 /* Ends the attempt as withdrawn. A withdrawal by plain saves gets no result, since the saves may
  * only have removed a temporary file. record->first then stays set, so the result of the next
  * attempt covers these revisions too. */
-static void withdraw(struct work *work, bool has_result)
+static void withdraw(struct folder_work *work, bool has_result)
 {
     struct rollout_record *record = &work->record;
     kv_rev first = record->first;
@@ -79,12 +79,12 @@ void folder_on_commands_read(struct rollout_folder *folder)
 }
 
 /* Examines the edits after folder->examined. Returns true if that has ended the turn. */
-static bool examine_edits(struct work *work)
+static bool examine_edits(struct folder_work *work)
 {
     struct rollout_folder *folder = work->folder;
     struct rollout_record *record = &work->record;
-    const struct extent *change = &folder->change.extent;
-    const struct extent *later =
+    const struct change_extent *change = &folder->change.extent;
+    const struct change_extent *later =
         folder_compare_later(work, folder->examined + 1, work->stored->revision);
     if (!later)
         return true;
@@ -115,7 +115,7 @@ static bool examine_edits(struct work *work)
     return false;
 }
 
-static bool is_examination_due(const struct work *work)
+static bool is_examination_due(const struct folder_work *work)
 {
     const struct rollout_folder *folder = work->folder;
     bool has_begun = folder->later.to > folder->examined;
@@ -124,12 +124,12 @@ static bool is_examination_due(const struct work *work)
     return has_begun || (may_begin && last_possible_withdrawal(work) > folder->examined);
 }
 
-bool folder_seek_withdrawal(struct work *work)
+bool folder_seek_withdrawal(struct folder_work *work)
 {
     return is_examination_due(work) && examine_edits(work);
 }
 
-bool folder_exclude_withdrawal(struct work *work)
+bool folder_exclude_withdrawal(struct folder_work *work)
 {
     struct rollout_folder *folder = work->folder;
     if (last_possible_withdrawal(work) > folder->examined) {

@@ -19,7 +19,8 @@ static kv_time delay_after(uint32_t failures)
     return backoff_pause(REPEATS_DELAY_NS, REPEATS_DELAY_MAX_NS, failures > 2 ? failures - 2 : 0);
 }
 
-void repeats_add_failure(struct rollout_repeats *repeats, const struct extent *change, kv_time now)
+void repeats_add_failure(struct rollout_repeats *repeats, const struct change_extent *change,
+                         kv_time now)
 {
     struct rollout_repeats next = {.count = 1};
     extent_summarize(change, &next.last);
@@ -33,7 +34,7 @@ void repeats_add_failure(struct rollout_repeats *repeats, const struct extent *c
     *repeats = next;
 }
 
-bool repeats_must_wait(const struct rollout_repeats *repeats, const struct extent *change,
+bool repeats_must_wait(const struct rollout_repeats *repeats, const struct change_extent *change,
                        kv_time now)
 {
     const struct rollout_change *last = &repeats->last;

@@ -18,9 +18,10 @@
 
 /* change is the difference between the confirmed state and the failed target. now is the leader's
  * wall clock. */
-void repeats_add_failure(struct rollout_repeats *repeats, const struct extent *change, kv_time now);
+void repeats_add_failure(struct rollout_repeats *repeats, const struct change_extent *change,
+                         kv_time now);
 /* Returns true if an attempt must wait for repeats->until. */
-bool repeats_must_wait(const struct rollout_repeats *repeats, const struct extent *change,
+bool repeats_must_wait(const struct rollout_repeats *repeats, const struct change_extent *change,
                        kv_time now);
 
 #endif

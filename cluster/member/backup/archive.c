@@ -196,7 +196,7 @@ enum err_code archive_write(struct archive_writer *writer, size_t size, struct b
 
 /* ---- reading ---- */
 
-struct reader {
+struct archive_input {
     FILE *file;
     EVP_MD_CTX *digest;
     uint64_t size;      /* read so far */
@@ -206,13 +206,13 @@ struct reader {
     struct err *err;
 };
 
-static enum err_code refuse(const struct reader *reader, const char *what)
+static enum err_code refuse(const struct archive_input *reader, const char *what)
 {
     return err_set(reader->err, ERR_CORRUPT,
                    "the backup is %s at byte %" PRIu64 "; use another copy", what, reader->size);
 }
 
-static enum err_code read_raw(struct reader *reader, uint8_t *to, size_t size)
+static enum err_code read_raw(struct archive_input *reader, uint8_t *to, size_t size)
 {
     size_t got = fread(to, 1, size, reader->file);
     reader->size += got;
@@ -222,7 +222,7 @@ static enum err_code read_raw(struct reader *reader, uint8_t *to, size_t size)
                                 : refuse(reader, "cut off or damaged");
 }
 
-static enum err_code read_hashed(struct reader *reader, uint8_t *to, size_t size)
+static enum err_code read_hashed(struct archive_input *reader, uint8_t *to, size_t size)
 {
     enum err_code code = read_raw(reader, to, size);
     if (!code)
@@ -231,7 +231,7 @@ static enum err_code read_hashed(struct reader *reader, uint8_t *to, size_t size
 }
 
 /* Reads the rest of the file, whatever its format. Returns true if it ends with its checksum. */
-static bool has_checksum(struct reader *reader)
+static bool has_checksum(struct archive_input *reader)
 {
     /* The last ARCHIVE_DIGEST_SIZE bytes are always held back at the start of block, unhashed,
      * because they may be the checksum. */
@@ -249,7 +249,7 @@ static bool has_checksum(struct reader *reader)
            memcmp(block, digest, sizeof digest) == 0;
 }
 
-static enum err_code refuse_head(const struct reader *reader)
+static enum err_code refuse_head(const struct archive_input *reader)
 {
     if (ferror(reader->file))
         return err_set(reader->err, ERR_IO, "%s", strerror(errno));
@@ -284,7 +284,7 @@ static const char *find_wrapper(struct bytes head)
 /* Refuses a file that does not begin with MAGIC. It counts as a damaged backup if most of MAGIC
  * is there, or if it has the size of one and its checksum is wrong. A character device is not
  * read to its end, because it may have none. */
-static enum err_code refuse_magic(struct reader *reader, struct bytes head)
+static enum err_code refuse_magic(struct archive_input *reader, struct bytes head)
 {
     struct stat status;
     const char *wrapper = find_wrapper(head);
@@ -303,7 +303,7 @@ static enum err_code refuse_magic(struct reader *reader, struct bytes head)
                    "decrypt it first; a snapshot of etcd is read by etcdutl");
 }
 
-static enum err_code read_head(struct reader *reader, struct restore_summary *ret)
+static enum err_code read_head(struct archive_input *reader, struct restore_summary *ret)
 {
     uint8_t head[ARCHIVE_ROWS_OFFSET] = {0};
     enum err_code code = read_hashed(reader, head, sizeof head);
@@ -330,7 +330,7 @@ static enum err_code read_head(struct reader *reader, struct restore_summary *re
 
 /* A value has no useful limit: the row of a role holds all its permissions. The size may be
  * damaged, so memory is allocated only for bytes that arrive. */
-static enum err_code read_large(struct reader *reader, uint64_t size)
+static enum err_code read_large(struct archive_input *reader, uint64_t size)
 {
     enum err_code code = ERR_OK;
     buf_clear(&reader->large);
@@ -343,7 +343,7 @@ static enum err_code read_large(struct reader *reader, uint64_t size)
 }
 
 /* Reads one row, which lives until the next batch. Its key is empty after the last one. */
-static enum err_code read_row(struct reader *reader, struct backend_op *ret)
+static enum err_code read_row(struct archive_input *reader, struct backend_op *ret)
 {
     uint8_t sizes[ARCHIVE_SIZES_SIZE];
     *ret = (struct backend_op){0};
@@ -364,7 +364,8 @@ static enum err_code read_row(struct reader *reader, struct backend_op *ret)
     return ERR_OK;
 }
 
-static enum err_code read_batch(struct reader *reader, struct backend *backend, bool *ret_more)
+static enum err_code read_batch(struct archive_input *reader, struct backend *backend,
+                                bool *ret_more)
 {
     struct backend_op rows[BATCH_ROWS];
     size_t count = 0;
@@ -383,7 +384,7 @@ static enum err_code read_batch(struct reader *reader, struct backend *backend, 
     return backend && count ? backend->ops->write(backend, rows, count, reader->err) : ERR_OK;
 }
 
-static enum err_code read_end(struct reader *reader, uint8_t ret_digest[ARCHIVE_DIGEST_SIZE])
+static enum err_code read_end(struct archive_input *reader, uint8_t ret_digest[ARCHIVE_DIGEST_SIZE])
 {
     uint8_t block[ARCHIVE_BLOCK_SIZE];
     struct stat status;
@@ -407,7 +408,7 @@ enum err_code archive_read(FILE *file, struct backend *backend, struct archive_s
     enum err_code code = algorithm_require_digest("SHA256", err);
     if (code)
         return code;
-    struct reader reader = {.file = file, .digest = digest_new(), .err = err};
+    struct archive_input reader = {.file = file, .digest = digest_new(), .err = err};
     struct archive_summary summary = {0};
     code = read_head(&reader, &summary.state);
     values_enable(backend); /* a restored cluster begins at the highest level */
@@ -437,7 +438,7 @@ bool archive_read_header(FILE *file, struct restore_summary *ret)
 {
     if (algorithm_require_digest("SHA256", NULL) != ERR_OK)
         return false;
-    struct reader reader = {.file = file, .digest = digest_new()};
+    struct archive_input reader = {.file = file, .digest = digest_new()};
     enum err_code code = read_head(&reader, ret);
     EVP_MD_CTX_free(reader.digest);
     return code == ERR_OK;

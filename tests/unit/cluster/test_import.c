@@ -87,7 +87,7 @@ static size_t count_below(struct bytes key)
  * counts all keys of a range whatever the limit, so the sum of those counts is the cost. */
 static void read_all(size_t size)
 {
-    struct pager pager;
+    struct range_pager pager;
     size_t next = 0, counted = 0, pages = 0;
     for (pager_init(&pager); !pager.is_done; pages++) {
         struct kv_range range = pager_range(&pager);
@@ -132,7 +132,7 @@ static void a_page_that_does_not_advance_is_refused(void **state)
 {
     struct kv_item item = {.key = BYTES_LITERAL("/p/b")};
     struct source_page page = {.range = {.items = &item, .count = 1, .total = 2, .more = true}};
-    struct pager pager;
+    struct range_pager pager;
     (void)state;
     pager_init_below(&pager, BYTES_LITERAL("/p/"));
     assert_false(pager_accepts(&pager, &(struct kv_range_result){.more = true}));

@@ -31,9 +31,10 @@ static struct history_difference leased(uint64_t content)
     return difference;
 }
 
-static struct extent extents[2];
+static struct change_extent extents[2];
 
-static struct extent *fill(size_t place, struct history_difference *differences, size_t count)
+static struct change_extent *fill(size_t place, struct history_difference *differences,
+                                  size_t count)
 {
     extent_release(&extents[place]);
     extent_add(&extents[place], BYTES_LITERAL("/"),
@@ -53,7 +54,7 @@ static struct extent *fill(size_t place, struct history_difference *differences,
 static void a_file_is_withdrawn_by_its_confirmed_content(void **state)
 {
     (void)state;
-    struct extent *target = TARGET(saved("/.a.swp", 1), saved("/a", 1), leased(1));
+    struct change_extent *target = TARGET(saved("/.a.swp", 1), saved("/a", 1), leased(1));
     assert_int_equal(extent_fate_in(target, LATER(saved("/a", 2))), EXTENT_OVERWRITTEN);
     assert_int_equal(extent_fate_in(target, LATER(changed("/a", HISTORY_EXISTENCE))),
                      EXTENT_OVERWRITTEN);
@@ -91,7 +92,7 @@ static void failed_files_wait_until_one_changes(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(minutes); i++) {
         kv_time until = NOW + minutes[i] * REPEATS_DELAY_NS;
         repeats_add_failure(&repeats, TARGET(saved("/a", 1), saved("/busy", i)), NOW);
-        const struct extent *next = TARGET(saved("/a", 1), saved("/busy", i + 1));
+        const struct change_extent *next = TARGET(saved("/a", 1), saved("/busy", i + 1));
         assert_true(repeats_must_wait(&repeats, next, until - 1));
         assert_false(repeats_must_wait(&repeats, next, until));
         assert_false(repeats_must_wait(&repeats, next, 0)); /* the clock was set back */

@@ -18,7 +18,7 @@ enum { CLUSTER = 9, BASE = 10, TARGET = 12, HOSTS = 20, START_MS = 100000 };
 
 struct fleet {
     struct rollout_record record;
-    struct extent extent;               /* the files that the change touches */
+    struct change_extent extent;        /* the files that the change touches */
     struct buf folders, admitted, wave; /* as in steps_input; decide updates the last two */
     struct report_entry entries[HOSTS]; /* set by the test: what each host reports */
     struct roster_host hosts[HOSTS];    /* likewise, its record and its connection */
