@@ -207,7 +207,8 @@ static enum err_code search_value(struct search *search, const struct head *head
     else if (!(code = index_stored(source->view, head, &search->scratch, &value, source->err)))
         *ret = has_text(search, value);
     search->work += value.size;
-    if (!code)
+    /* A miss in a list may be due to an erased chunk, which search_joined keeps out of the memo. */
+    if (!code && (*ret || !head->list_size))
         memo_add(search, hash, *ret);
     return code;
 }
