@@ -119,7 +119,7 @@ enum err_code txn_admit_path(struct txn *txn, const struct txn_path *path,
     struct growth growth = {0};
     /* Far from the quota, nothing needs to be read. */
     bool may_exceed = txn->store->level >= LEVEL_HISTORY_SPACE &&
-                      (weight->has_list || admit_growth(txn, (int64_t)weight->bytes, false, NULL));
+                      admit_growth(txn, (int64_t)(weight->bytes + weight->list_bytes), false, NULL);
     enum err_code code = may_exceed ? add_path(txn, path, &growth, err) : ERR_OK;
     if (!code)
         code = growth.is_of_files ? admit_growth(txn, growth.content, false, err)

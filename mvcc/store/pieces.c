@@ -228,12 +228,11 @@ static enum err_code disown(struct txn *txn, struct bytes key, uint64_t id, int 
 }
 
 /* Counts the bytes that the pieces of lists[1] have beside its content, in place of those of
- * lists[0]. Only the pieces of changed extents can differ. */
+ * lists[0]. Only the pieces of changed extents can differ, which lost and gained have. */
 static enum err_code count_overwritten(struct txn *txn, const struct large_list lists[2],
-                                       struct arena *arena, struct err *err)
+                                       struct uses lost, struct uses gained, struct arena *arena,
+                                       struct err *err)
 {
-    struct uses lost = uses_changed(&lists[0], &lists[1], arena);
-    struct uses gained = uses_changed(&lists[1], &lists[0], arena);
     size_t count = lost.count + gained.count;
     struct uses uses = {ARENA_NEW_ARRAY(arena, struct use, count + 1), count};
     for (size_t i = 0; i < count; i++)
@@ -277,10 +276,17 @@ enum err_code pieces_key_changed(struct txn *txn, struct bytes key, const struct
         if (!lost.items[i].other_end)
             code = disown(txn, key, lost.items[i].id, 1, err);
     /* Only a version with its own value row counts, so that links and pins do not count again. */
-    before = old && revision_compare(old->place, old->mod) == 0 ? before : (struct large_list){0};
-    after = now && revision_compare(now->place, now->mod) == 0 ? after : (struct large_list){0};
+    bool is_old_shared = old && revision_compare(old->place, old->mod) != 0;
+    bool is_now_shared = now && revision_compare(now->place, now->mod) != 0;
+    if (is_old_shared || is_now_shared) {
+        before = is_old_shared ? (struct large_list){0} : before;
+        after = is_now_shared ? (struct large_list){0} : after;
+        gained = uses_changed(&after, &before, &arena);
+        lost = uses_changed(&before, &after, &arena);
+    }
     if (!code && txn->store->level >= LEVEL_HISTORY_SPACE)
-        code = count_overwritten(txn, (struct large_list[]){before, after}, &arena, err);
+        code =
+            count_overwritten(txn, (struct large_list[]){before, after}, lost, gained, &arena, err);
     arena_release(&arena);
     return code;
 }

@@ -100,7 +100,7 @@ struct txn_weight {
     bool has_put, frees;
     bool has_content;                   /* more than small records of the system range */
     bool has_piece;                     /* it puts a piece */
-    bool has_list;                      /* it puts a list, whose pieces are not in bytes */
+    uint64_t list_bytes;                /* the sizes of the values that it puts as lists; not in bytes */
 };
 
 /* Checks that the files have space for what path adds to them, and then calls txn_admit. NO_SPACE, IO, CORRUPT. */
