@@ -133,6 +133,13 @@ void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text
     snprintf(call->text, sizeof call->text, "%s", text ? text : "");
 }
 
+void rpc_fail(struct rpc_call *call, enum grpc_status status, enum err_cause cause,
+              const char *text)
+{
+    (void)cause;
+    rpc_finish(call, status, text);
+}
+
 /* ---- a client ---- */
 
 /* has_leader: the metadata of that name; NULL: none. */
