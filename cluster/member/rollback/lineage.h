@@ -21,7 +21,6 @@
 #ifndef CLUSTER_LINEAGE_H
 #define CLUSTER_LINEAGE_H
 
-#include "cluster/member/part/common.h"
 #include "cluster/raft/raft.h"
 
 /* Starts that are kept. Only those count that a majority has confirmed, and that majority would
@@ -90,14 +89,5 @@ struct bytes lineage_report_encode(const struct lineage_report *report,
                                    uint8_t room[LINEAGE_REPORT_SIZE_MAX]);
 /* Returns zeros for none, or a malformed one. */
 struct lineage_report lineage_report_decode(struct bytes from);
-
-/* ---- saves after a split ---- */
-
-/* Finds out whether a member has saves that were made after a recovery split its cluster. Both
- * sides of the split use this rule. Loop thread only. */
-
-/* Returns true if the store has a save after point, or the log has one that is not applied yet. The
- * latter may have been acknowledged before a restart. The store must not be held. */
-bool newer_saves_exist(const struct common *common, const struct recovery_point *point);
 
 #endif
