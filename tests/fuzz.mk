@@ -38,7 +38,7 @@ tests_fuzz_fuzz_cursor_LDFLAGS = $(FUZZ_LINK_FLAGS)
 # Requests of the log and the local socket; records of files.
 FUZZ += tests/fuzz/fuzz_request
 tests_fuzz_fuzz_request_SOURCES = tests/fuzz/fuzz_request.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_request_LDADD = libcluster.a libproto.a libbase.a $(PROTOBUF_C_LIBS)
+tests_fuzz_fuzz_request_LDADD = $(CLUSTER_LDADD)
 tests_fuzz_fuzz_request_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 FUZZ += tests/fuzz/fuzz_meta
