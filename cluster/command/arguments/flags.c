@@ -181,8 +181,9 @@ static int check_login_is_used(const struct flags *typed, const struct flags *fl
                                         "rights on this host, omit it");
     if (typed->remote.password && !flags->login)
         return cmd_usage(command->name, "--password needs --user%s",
-                         command == &cmd_user ? "; to set a password, write --new-user-password"
-                                              : "");
+                         strcmp(command->name, "user") == 0
+                             ? "; to set a password, write --new-user-password"
+                             : "");
     return CMD_OK;
 }
 

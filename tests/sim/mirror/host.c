@@ -166,7 +166,7 @@ static void connect_host(struct host *host)
 {
     struct buf encoded = {0};
     struct feed_position position = mirror_connect(host->mirror, &host->feeder);
-    if (host->meets_old_members && below(host, 2))
+    if (host->forgets_returns && below(host, 2))
         position.returned_from = (struct feed_point){0};
     feed_position_encode(&position, &encoded);
     CHECK(feed_position_decode(buf_bytes(&encoded), &position));

@@ -13,7 +13,7 @@ struct host {
     size_t prefix; /* an index of prefixes */
     struct clock *clock;
     struct checked *checked; /* NULL: it has no --check */
-    bool meets_old_members;  /* half of its connections have no return jumps, as with 1.2 */
+    bool forgets_returns;    /* half of its positions lack returned_from, as a copy of 1.2 does */
 
     struct mirror *mirror; /* NULL: it is down */
     struct mirror_slots slots;

@@ -259,7 +259,7 @@ void agents_init(struct world *world)
             checked_init(&agent->checked, &agent->host);
             agent->checked.accepts = accepts;
         }
-        agent->host.meets_old_members = agent->is_old;
+        agent->host.forgets_returns = agent->is_old;
         trace(world, "host%zu mounts %s of %s in group %s%s", i, view_name(agent->view),
               prefixes[prefix], agent->group, agent->host.checked ? ", with a check" : "");
     }

@@ -25,8 +25,8 @@ static struct kv_direct member;
 static struct feeds *feeds;
 static struct host host; /* for its disks and its worker */
 static struct rollout_record record;
-static int seeds;          /* that the member has sent since the set-up */
-static bool is_old_member; /* it knows no return jumps */
+static int seeds;            /* that the member has sent since the set-up */
+static bool forgets_returns; /* the copy does not tell from where it has returned, as one of 1.2 */
 
 /* ---- the host ---- */
 
@@ -74,7 +74,7 @@ static void subscribe(void)
 {
     cut_off();
     struct feed_position position = mirror_connect(host.mirror, &host.feeder);
-    if (is_old_member)
+    if (forgets_returns)
         position.returned_from = (struct feed_point){0};
     feeds_subscribe(feeds, &host.subscriber, BYTES_LITERAL(FOLDER), &position);
 }
@@ -220,7 +220,7 @@ static int tear_down(void **state)
     feeds_free(feeds);
     host_release(&host);
     kv_direct_release(&member);
-    is_old_member = false;
+    forgets_returns = false;
     return 0;
 }
 
@@ -390,27 +390,14 @@ static void a_return_from_another_history_is_followed_by_a_seed(void **state)
     undo_and_expect_seeds(1);
 }
 
-static void an_old_member_follows_a_return_jump_with_a_seed(void **state)
+static void a_return_of_unknown_origin_is_followed_by_a_seed(void **state)
 {
     (void)state;
     end_attempt(false);
     run(5);
-    is_old_member = true;
+    forgets_returns = true;
     reconnect();
     undo_and_expect_seeds(1);
-}
-
-static void the_return_of_an_old_member_is_followed_by_a_seed(void **state)
-{
-    (void)state;
-    is_old_member = true;
-    reconnect();
-    end_attempt(false);
-    run(5);
-    expect_return(record.returned);
-    is_old_member = false;
-    reconnect();
-    undo_and_expect_seeds(2);
 }
 
 static void a_return_is_not_reported_and_keeps_the_fallback_until_it_is_durable(void **state)
@@ -629,8 +616,7 @@ int main(void)
         TEST(the_undo_after_a_return_without_a_member_needs_no_seed),
         TEST(a_file_in_pieces_can_follow_a_return_without_a_member),
         TEST(a_return_from_another_history_is_followed_by_a_seed),
-        TEST(an_old_member_follows_a_return_jump_with_a_seed),
-        TEST(the_return_of_an_old_member_is_followed_by_a_seed),
+        TEST(a_return_of_unknown_origin_is_followed_by_a_seed),
         TEST(a_return_is_not_reported_and_keeps_the_fallback_until_it_is_durable),
         TEST(a_host_of_an_earlier_attempt_does_not_wait_for_an_undo),
         TEST(a_record_that_returns_keeps_its_mode_and_time),

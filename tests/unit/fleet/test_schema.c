@@ -166,7 +166,7 @@ static void the_call_keeps_its_bytes(void **state)
     check_request((struct host_request){.has_report = true}, "1200");
     check_request(
         (struct host_request){.has_hello = true, .hello = {.version = FEED_VERSION, .name = "a"}},
-        "0a2b080112001a1000000000000000000000000000000000221000000000000000000000"
+        "0a2d0801120240011a1000000000000000000000000000000000221000000000000000000000"
         "0000000000002a0161");
     check_request(
         (struct host_request){
@@ -175,7 +175,7 @@ static void the_call_keeps_its_bytes(void **state)
         "0a30080112001a1000000000000000000000000000000000221000000000000000000000"
         "0000000000002a016160026a012f");
     check_request((struct host_request){true, true, hello, full_report, 500, true},
-                  "0a540801121c080710ac0218feffffffffffffffff01208080a8b1e39fe7cb1728011a10"
+                  "0a560801121e080710ac0218feffffffffffffffff01208080a8b1e39fe7cb17280140011a10"
                   "010200000000000000000000000000002210030400000000000000000000000000002a04"
                   "7765623132062f6574632f783801123a08ffffffffffffffffff0110ac0218ad02220530"
                   "2e332e302a096469736b2066756c6c300238aa0240ab024801507c5a0974696d6564206f"

@@ -128,7 +128,7 @@ static void swap_files_are_those_of_editors(void **state)
 static struct {
     struct tree *tree;
     bool omits_traits;    /* set by the test, so that each revision is read */
-    bool refuses_runs;    /* likewise: respond as release 1.2 does */
+    bool refuses_runs;    /* likewise: leave all runs out, as if the first were too large */
     size_t request_count; /* requests that it has received */
 } member;
 
@@ -138,8 +138,10 @@ enum err_code client_query_history(struct client *client, const struct history_q
     (void)client;
     (void)err;
     member.request_count++;
-    if (member.refuses_runs && query->kind == HISTORY_EFFECTS)
-        return ERR_INVALID;
+    if (member.refuses_runs && query->kind == HISTORY_EFFECTS) {
+        *ret = (struct history_result){.next = query->revisions[0]};
+        return ERR_OK;
+    }
     struct history_query known = *query;
     if (member.omits_traits)
         known.tested_traits = 0;
