@@ -172,7 +172,7 @@ static void the_call_keeps_its_bytes(void **state)
         (struct host_request){
             .has_hello = true,
             .hello = {.version = FEED_VERSION, .name = "a", .role = {FLEET_KIND_SYNC, "/"}}},
-        "0a30080112001a1000000000000000000000000000000000221000000000000000000000"
+        "0a320801120240011a1000000000000000000000000000000000221000000000000000000000"
         "0000000000002a016160026a012f");
     check_request((struct host_request){true, true, hello, full_report, 500, true},
                   "0a560801121e080710ac0218feffffffffffffffff01208080a8b1e39fe7cb17280140011a10"
