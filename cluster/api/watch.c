@@ -151,7 +151,7 @@ static bool watch_request_decode(struct bytes message, struct watch_request *ret
     return !cursor.failed && body_decode(body, ret);
 }
 
-/* ---- streams ---- */
+/* ---- streams and their watches ---- */
 
 #define NO_WATCH (-1)                /* id of an answer that is about none, or about all */
 #define PROGRESS_MS (10 * 60 * 1000) /* etcd's default interval of progress notifications */
@@ -698,7 +698,7 @@ static void stream_message(struct rpc_call *call, struct bytes message)
     }
 }
 
-/* ---- streams ---- */
+/* ---- the life of a stream ---- */
 
 static void stream_begin(struct rpc_call *call)
 {

@@ -35,8 +35,6 @@ enum start_wait {
 /* Advances *wait. Call it after each turn of the engine. Returns as mirror_turn does. */
 int64_t start_wait_turn(enum start_wait *wait, const struct host *host, struct engine *engine);
 
-/* ---- the output ---- */
-
 /* ---- --once ---- */
 
 /* Decides when "sync --once" ends, and with which result.

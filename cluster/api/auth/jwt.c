@@ -140,7 +140,7 @@ static enum err_code key_file_public(const char *path, EVP_PKEY **ret, struct er
     return key_load(path, false, ret, err);
 }
 
-/* ---- tokens ---- */
+/* ---- types and limits ---- */
 
 #define TOKEN_SIZE_MAX (16 * KIB)
 
