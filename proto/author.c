@@ -126,7 +126,7 @@ struct author author_of_process(pid_t pid, uid_t uid)
 enum { HOST = 1, UID, LOGIN_UID, PROGRAM, API_USER, RENAME, ACTION, SOURCE, PIN, MESSAGE };
 enum { PUBLISHER = 14, PUBLISHER_ID };
 enum { PROCESS = 20, ROLE, SESSION, CONTINUES }; /* 24 was a flag of release 2.0 */
-enum { REQUESTER = 25, ROLLBACK };
+enum { REQUESTER = 25, RESTORE };
 enum { RENAME_FROM = 1, RENAME_TO, RENAME_IS_EXCHANGE, RENAME_IS_LINK };
 
 static void rename_encode(const struct note_rename *rename, struct buf *ret)
@@ -156,7 +156,7 @@ void note_encode(const struct note *note, struct buf *ret)
     wire_put_some_u64(ret, SESSION, author->session);
     wire_put_some_u64(ret, CONTINUES, (uint64_t)author->continues);
     wire_put_some_bytes(ret, REQUESTER, author->requester);
-    wire_put_some_u64(ret, ROLLBACK, author->rollback);
+    wire_put_some_u64(ret, RESTORE, author->restore);
     wire_put_some_bytes(ret, API_USER, note->api_user);
     for (size_t i = 0; i < note->rename_count; i++)
         rename_encode(&note->renames[i], ret);
@@ -215,8 +215,8 @@ static void field_decode(struct cursor *cursor, const struct wire_field *field, 
     case REQUESTER:
         author->requester = wire_bytes(cursor, field);
         break;
-    case ROLLBACK:
-        author->rollback = (enum author_rollback)(wire_u64(cursor, field) & UINT8_MAX);
+    case RESTORE:
+        author->restore = (enum author_restore)(wire_u64(cursor, field) & UINT8_MAX);
         break;
     case API_USER:
         ret->api_user = wire_bytes(cursor, field);

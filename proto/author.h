@@ -30,11 +30,12 @@ enum author_role {
     AUTHOR_FINISHING,
 };
 
-/* Whether a restore takes a failed change back. These numbers are stored. */
-enum author_rollback {
-    AUTHOR_NO_ROLLBACK,
-    AUTHOR_ROLLBACK, /* of a rollout, or of a "publish --rollback" that has stored no guard */
+/* Why a revision restores. These numbers are stored. */
+enum author_restore {
+    AUTHOR_NO_RESTORE, /* or the note is of release 2.0 or earlier */
+    AUTHOR_ROLLBACK,   /* of a rollout, or of a "publish --rollback" that has stored no guard */
     AUTHOR_GUARDED_ROLLBACK, /* it ends the guard of a "publish --rollback" */
+    AUTHOR_USER_RESTORE,     /* "concordfs restore" */
 };
 
 /* What the writing host claims. Zeroed memory claims nothing. */
@@ -53,8 +54,8 @@ struct author {
     uint32_t session;
     /* The marked save that this revision continues or finishes (fs/open/mark.h), or 0. */
     kv_rev continues;
-    struct bytes requester;        /* "user@host" whose abort the leader carries out; borrowed */
-    enum author_rollback rollback; /* the member sets it; see rollout_is_rollback */
+    struct bytes requester;      /* "user@host" whose abort the leader carries out; borrowed */
+    enum author_restore restore; /* the member sets it; read it with rollout_restore_of */
 };
 
 struct note_rename {

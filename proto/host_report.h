@@ -75,9 +75,12 @@ struct host_report {
     uint64_t retried;     /* the revision of the last "host retry" that has reached the host */
     kv_rev oldest_stored; /* its data folder has nothing that ended before this revision; or 0 */
     bool is_cloned;       /* set by its member, to which two mounts report with the same key */
-    uint64_t tested;      /* the last test that it has completed since its start, or 0 */
-    bool has_stopped;     /* its daemon has stopped cleanly, and this is its last report */
-    kv_rev returned_to;   /* revision is a return (feed.h) to the files of this one; or 0 */
+    /* Always set. A host cannot recognize a member before 2.0, which would otherwise confirm a
+     * rollout without a test. */
+    bool takes_tests;
+    uint64_t tested;    /* the last test that it has completed since its start, or 0 */
+    bool has_stopped;   /* its daemon has stopped cleanly, and this is its last report */
+    kv_rev returned_to; /* revision is a return (feed.h) to the files of this one; or 0 */
     /* Of a sync client; otherwise 0. The revision of the last accepted state whose output differed
      * from that of the state accepted before it. The first state of a cluster_id or an adoption
      * differs. A return counts like any state, under its own revision. Skipped and rejected states

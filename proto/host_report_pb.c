@@ -81,6 +81,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.next_erasure = (uint64_t)report->next_erasure;
     message.has_probe = report->has_probe;
     message.is_cloned = report->is_cloned;
+    message.takes_tests = report->takes_tests;
     message.tested = report->tested;
     message.has_stopped = report->has_stopped;
     message.returned_to = (uint64_t)report->returned_to;

@@ -254,3 +254,15 @@ bool rollout_record_cut_output(struct rollout_record *record)
         is_cut |= hook_output_cut(record->results[i].cause);
     return is_cut;
 }
+
+/* Members up to release 2.0 store no field, so only the message tells. That of a rollout goes on
+ * with a colon and the cause. */
+enum author_restore rollout_restore_of(const struct note *note)
+{
+    if (note->action != HISTORY_RESTORE || note->author.restore)
+        return note->author.restore;
+    if (!bytes_starts_with(note->message, BYTES_LITERAL(ROLLBACK_MESSAGE)))
+        return AUTHOR_USER_RESTORE;
+    return memchr(note->message.data, ':', note->message.size) ? AUTHOR_ROLLBACK
+                                                               : AUTHOR_GUARDED_ROLLBACK;
+}

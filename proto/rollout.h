@@ -61,13 +61,11 @@ static inline bool rollout_is_author(const struct author *author)
     return !author->has_uid && strcmp(author->program, ROLLOUT_AUTHOR) == 0;
 }
 
-/* Returns true if the revision with this note took a failed change back, in a rollout or for
- * "publish --rollback". Notes up to release 2.0 lack the field, so only the leader's are known. */
-static inline bool rollout_is_rollback(const struct note *note)
-{
-    return note->action == HISTORY_RESTORE &&
-           (note->author.rollback || rollout_is_author(&note->author));
-}
+/* Begins the message of each rollback, before the revision that has failed. */
+#define ROLLBACK_MESSAGE "rollback of revision "
+
+/* Returns why the revision with this note has restored, also if the note is older than that field. */
+enum author_restore rollout_restore_of(const struct note *note);
 
 #define ROLLOUT_FOLDERS_MAX 256
 #define ROLLOUT_STEPS_MAX 16

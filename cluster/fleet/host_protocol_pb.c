@@ -22,7 +22,7 @@ static void hello_encode(const struct host_hello *hello, struct buf *ret)
     message.mountpoint = flat_text(hello->mountpoint);
     message.was_displaced = hello->was_displaced;
     message.withdraws = hello->withdraws;
-    message.accepts_quiet = hello->accepts_quiet;
+    message.sends_keepalives = message.accepts_quiet = hello->accepts_quiet;
     message.shows_copy = hello->shows_copy;
     message.rank_max = hello->rank_max;
     message.kind = hello->role.kind;

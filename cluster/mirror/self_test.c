@@ -6,6 +6,7 @@ void self_test_report(const struct gate_state *state, bool is_probing, struct ho
     bool has_hook = hook.outcome != HOOK_NONE;
     bool is_current =
         report->through >= state->mirror.revision && (!has_hook || hook.last >= report->revision);
+    report->takes_tests = true;
     report->returned_to = state->mirror.durable_return;
     if (state->mirror.test && is_current && !state->is_testing && !is_probing)
         report->tested = state->mirror.test;

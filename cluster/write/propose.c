@@ -238,8 +238,9 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
     if (gets_note(proposer, request)) {
         struct note note = {.host = bytes_of_text(proposer->host),
                             .author = request->author ? *request->author : (struct author){0}};
-        if (request->kind == KV_HISTORY_CHANGE && request->change->has_new_times)
-            note.author.rollback = request->change->ends_guard ? AUTHOR_GUARDED_ROLLBACK : AUTHOR_ROLLBACK;
+        const struct history_change *change = request->kind == KV_HISTORY_CHANGE ? request->change : NULL;
+        if (change && change->action == HISTORY_RESTORE)
+            note.author.restore = change->ends_guard ? AUTHOR_GUARDED_ROLLBACK : change->has_new_times ? AUTHOR_ROLLBACK : AUTHOR_USER_RESTORE;
         note_encode(&note, &author);
     }
     entry.author = buf_bytes(&author);

@@ -17,8 +17,8 @@ static void pass_to_feeder(const struct host *host)
 
 void report_hello(struct host *host)
 {
-    host->report.sent =
-        (struct host_report){.version = PACKAGE_VERSION, .is_one_shot = host->options.is_once};
+    host->report.sent = (struct host_report){
+        .version = PACKAGE_VERSION, .takes_tests = true, .is_one_shot = host->options.is_once};
     pass_to_feeder(host);
 }
 

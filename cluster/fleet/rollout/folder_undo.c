@@ -20,8 +20,7 @@ static void restore(struct folder_work *work, kv_rev unchanged_since, struct byt
     struct rollout_folder *folder = work->folder;
     const struct rollout_record *record = &work->record;
     struct buf message = {0};
-    buf_append_format(&message, "rollback of revision %" PRId64 ": %s", record->target,
-                      record->cause);
+    buf_append_format(&message, ROLLBACK_MESSAGE "%" PRId64 ": %s", record->target, record->cause);
     if (record->ending.kind == ROLLOUT_ACTION_ABORT && record->ending.reason[0])
         buf_append_format(&message, ": %s", record->ending.reason);
     folder->request = FOLDER_RESTORE;
@@ -80,8 +79,7 @@ static bool is_own_restore(struct rollout_folder *folder)
         !note_decode(found->points[0].note, &folder->task.request.arena, &note))
         return false;
     /* The leader also rolls back guarded publishes, whose folder may overlap with this one. */
-    return rollout_is_rollback(&note) && rollout_is_author(&note.author) &&
-           note.author.rollback != AUTHOR_GUARDED_ROLLBACK;
+    return rollout_is_author(&note.author) && rollout_restore_of(&note) == AUTHOR_ROLLBACK;
 }
 
 void folder_on_identified(struct rollout_folder *folder)

@@ -96,7 +96,7 @@ struct history_change rollback_change(struct rollback *rollback)
 
 void rollback_format_message(const struct rollback *rollback, struct buf *ret)
 {
-    buf_append_format(ret, "rollback of revision %" PRId64, rollback->published);
+    buf_append_format(ret, ROLLBACK_MESSAGE "%" PRId64, rollback->published);
 }
 
 void rollback_reset(struct rollback *rollback)

@@ -20,9 +20,9 @@ static void create_folder(struct sim_mount *mount, uid_t uid)
 }
 
 /* Restores /d. Only the field tells a rollback from a user's restore with the same message. */
-static void restore(struct sim_mount *mount, kv_rev base, enum author_rollback rollback)
+static void restore(struct sim_mount *mount, kv_rev base, enum author_restore kind)
 {
-    const struct author author = {.has_uid = true, .rollback = rollback};
+    const struct author author = {.has_uid = true, .restore = kind};
     const struct history_change change = {.action = HISTORY_RESTORE,
                                           .scope = {HISTORY_TREE, BYTES_LITERAL("/d")},
                                           .revision = base,
@@ -37,7 +37,7 @@ static void restore(struct sim_mount *mount, kv_rev base, enum author_rollback r
     sim_mount_settle(mount);
 }
 
-enum removal { REMOVES_FILE, REMOVES_FOLDER, USER_REMOVES_FILE };
+enum removal { REMOVES_FILE, REMOVES_FOLDER, USER_REMOVES_FILE, OLD_MEMBER_REMOVES_FILE };
 
 /* Returns an open rewrite of d/f, which a rollback has removed. The folder belonged to OWNER. */
 static struct sim_file rewrite_during_rollback(struct sim_mount *mount, enum removal removal)
@@ -51,7 +51,9 @@ static struct sim_file rewrite_during_rollback(struct sim_mount *mount, enum rem
     assert_int_equal(sim_truncate(mount, file.node, NULL, 0, P1), 0);
     assert_int_equal(sim_write(mount, &file, 0, "new"), 0);
     restore(mount, removal == REMOVES_FOLDER ? before_folder : before_file,
-            removal == USER_REMOVES_FILE ? AUTHOR_NO_ROLLBACK : AUTHOR_ROLLBACK);
+            removal == USER_REMOVES_FILE         ? AUTHOR_USER_RESTORE
+            : removal == OLD_MEMBER_REMOVES_FILE ? AUTHOR_NO_RESTORE
+                                                 : AUTHOR_ROLLBACK);
     assert_value(mount, "/d/f", NULL);
     return file;
 }
@@ -107,6 +109,12 @@ static void a_users_message_makes_no_rollback(void **state)
     assert_close_keeps_conflict(*state, &file);
 }
 
+static void a_rollback_of_release_2_0_is_recognized(void **state)
+{
+    struct sim_file file = rewrite_during_rollback(*state, OLD_MEMBER_REMOVES_FILE);
+    assert_close_saves(*state, &file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -115,6 +123,7 @@ int main(void)
         WITH_HISTORY(the_same_folder_is_used_after_a_chown),
         WITH_HISTORY(a_file_in_place_of_the_folder_is_not_used),
         WITH_HISTORY(a_users_message_makes_no_rollback),
+        WITH_HISTORY(a_rollback_of_release_2_0_is_recognized),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
