@@ -21,7 +21,7 @@ static void lane_heard(struct peers *peers, struct peer *peer, struct lane *lane
     struct connection *connection = lane->connection;
     if (!connection || connection->state != CONNECTION_HELLO)
         return;
-    if (peers_now(peers) - connection->begun_ns < lane->patience_ns + HELLO_ROUND_TRIPS * peer->link.round_trip_ns)
+    if (peers_now(peers) - connection->begun_ns < lane->patience_ns + PEER_HELLO_ROUND_TRIPS * peer->link.round_trip_ns)
         return;
     TRACE(peers->options.trace, "peer heard and no answer id=" ID " channel=%s", peer->id,
           peer_channel_name(connection->channel));

@@ -90,6 +90,8 @@
                                            that the log keeps in memory anyway */
 #define PEER_FRAMES_BYTES_MAX (8 * MIB) /* the member's own frames waiting for one peer, per channel */
 #define PEER_INCOMING_MAX 256           /* streams: two of each member, those they replace, strangers */
+#define PEER_HELLO_ROUND_TRIPS 5        /* as last measured, on top of the next: TCP, TLS with a second key share,
+                                           the lasting keys, and the hello */
 #define PEER_HELLO_MAX_MS 1000          /* from a stream to its hello, or to the answer: two round trips
                                            around the world; above it another try is the better bet */
 #define PEER_LOST_MS 200                /* a peer that is heard has not answered for so long: that connect was

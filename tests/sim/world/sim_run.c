@@ -137,6 +137,23 @@ static bool core_is_changing(const struct world *world)
 #define STEPS_TO_PROGRESS 20
 #define ENTRY_REST_BYTES 500            /* beside the value: keys, compares, the session; or a whole change */
 
+/* Returns how much longer than PEER_HELLO_MAX_MS a member may wait for a silent voter, before it
+ * votes without that voter's word on its disk (cluster/member/rollback/witness_gate.c). */
+static int64_t silent_voter_ns(const struct world *world)
+{
+    int64_t longest = 0;
+    for (const struct sim_host *host = world->hosts; host < world->hosts + world->host_count; host++) {
+        const struct common *common = host->node ? &host->node->common : NULL;
+        for (size_t i = 0; common && common->peers && i < peers_count(common->peers); i++) {
+            struct peer_status peer;
+            peers_status(common->peers, i, &peer);
+            if (!peer.connected && membership_is_voter(&common->membership, peer.id) && peer.link.round_trip_ns > longest)
+                longest = peer.link.round_trip_ns;
+        }
+    }
+    return PEER_HELLO_ROUND_TRIPS * longest;
+}
+
 static int64_t progress_bound_ns(struct world *world)
 {
     const struct sim_params *params = world->params;
@@ -155,7 +172,8 @@ static int64_t progress_bound_ns(struct world *world)
            (has_full_disk(world) ? FULL_DISK_NS : 0) + (world->silent ? ARRIVAL_NS : 0) +
            (is_repairing(world) ? REPAIR_NS : 0) +
            (PARAM(params, read_leases) ? 2 * READ_GRANT_NS : 0) +
-           (damage_is_forming(world) ? FORMING_NS : 0) + (world->moved ? MOVED_NS : 0) + PEER_HELLO_MAX_MS * NS_PER_MS;
+           (damage_is_forming(world) ? FORMING_NS : 0) + (world->moved ? MOVED_NS : 0) +
+           PEER_HELLO_MAX_MS * NS_PER_MS + silent_voter_ns(world);
 }
 
 /* Returns true if the status of host shows no pending scrub of a member of the core. */
