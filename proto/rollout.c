@@ -255,14 +255,16 @@ bool rollout_record_cut_output(struct rollout_record *record)
     return is_cut;
 }
 
-/* Members up to release 2.0 store no field, so only the message tells. That of a rollout goes on
- * with a colon and the cause. */
+/* Members up to release 2.0 store no field, so only the message tells. In that of a rollout, a
+ * colon follows the number directly. */
 enum author_restore rollout_restore_of(const struct note *note)
 {
     if (note->action != HISTORY_RESTORE || note->author.restore)
         return note->author.restore;
     if (!bytes_starts_with(note->message, BYTES_LITERAL(ROLLBACK_MESSAGE)))
         return AUTHOR_USER_RESTORE;
-    return memchr(note->message.data, ':', note->message.size) ? AUTHOR_ROLLBACK
-                                                               : AUTHOR_GUARDED_ROLLBACK;
+    struct bytes rest = bytes_skip(note->message, strlen(ROLLBACK_MESSAGE));
+    while (rest.size && rest.data[0] >= '0' && rest.data[0] <= '9')
+        rest = bytes_skip(rest, 1);
+    return bytes_starts_with(rest, BYTES_LITERAL(":")) ? AUTHOR_ROLLBACK : AUTHOR_GUARDED_ROLLBACK;
 }

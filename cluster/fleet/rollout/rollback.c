@@ -11,6 +11,7 @@
 #include "proto/base/mutant.h"
 #include "proto/history_edit.h"
 #include "mvcc/store/rollout_edits.h"
+#include "proto/rollout.h"
 
 #define DIFFERENCES_MAX 128 /* of a page */
 #define MATCHES_MAX 4096    /* paths times patterns of a page; the leader matches on its loop */

@@ -1,7 +1,7 @@
 /* In which folders an open rewrite creates its file again after a rollback (fs/open/recreate.h).
  * tests/script/rollout has a real rollout. */
 #include "proto/history.h"
-#include "mvcc/store/rollout_edits.h"
+#include "proto/rollout.h"
 #include "tests/unit/fs/history/fixture.h"
 
 static void set_folder_owner(struct sim_mount *mount, uid_t uid)
@@ -115,6 +115,18 @@ static void a_rollback_of_release_2_0_is_recognized(void **state)
     assert_close_saves(*state, &file);
 }
 
+static void old_notes_tell_the_kind_of_rollback(void **state)
+{
+    struct note note = {.action = HISTORY_RESTORE,
+                        .message = BYTES_LITERAL("rollback of revision 17: h: exit status 1")};
+    (void)state;
+    assert_int_equal(rollout_restore_of(&note), AUTHOR_ROLLBACK);
+    note.message = BYTES_LITERAL("rollback of revision 17, which failed on h: exit status 1");
+    assert_int_equal(rollout_restore_of(&note), AUTHOR_GUARDED_ROLLBACK);
+    note.message = BYTES_EMPTY;
+    assert_int_equal(rollout_restore_of(&note), AUTHOR_USER_RESTORE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -124,6 +136,7 @@ int main(void)
         WITH_HISTORY(a_file_in_place_of_the_folder_is_not_used),
         WITH_HISTORY(a_users_message_makes_no_rollback),
         WITH_HISTORY(a_rollback_of_release_2_0_is_recognized),
+        cmocka_unit_test(old_notes_tell_the_kind_of_rollback),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
