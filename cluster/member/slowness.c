@@ -3,7 +3,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* 4 bytes each: flush and named flush in ms, and the rate; 1 byte: it has made progress */
+/* 4 bytes each: flush and named flush in ms, and the rate; 1 byte: it has made progress. From release
+ * 2.1 on, 4 more bytes follow: the lasting flush in ms. */
 enum { KIND_REPORT = PEER_KIND_OWN + 120, REPORT_SIZE = 13 };
 
 #define PERIOD_NS (25 * NS_PER_MS) /* below a tick, which gives a member among others its turns */
@@ -44,7 +45,14 @@ static struct slowness_report measure_disk(const struct slowness *slowness, int6
     const struct logwriter *writer = slowness->writer;
     bool is_recent = now - writer->flush_ended_ns < MEASURE_LIFE_NS;
     int64_t last = is_recent ? writer->flush_took_ns[0] : 0;
-    struct slowness_report own = {.flush_ns = later(last, logwriter_flush_age_ns(writer, now))};
+    int64_t age_ns = logwriter_flush_age_ns(writer, now);
+    /* An election may have been waiting for the last flush, and now waits for another member's. After
+     * a third of the time, that one's age extends the timeout as far (delay_of). */
+    bool is_fresh = now - writer->flush_ended_ns < last / 3;
+    struct slowness_report own = {
+        .flush_ns = later(last, age_ns),
+        .lasting_flush_ns =
+            later(is_fresh ? last : shorter(last, writer->flush_took_ns[1]), age_ns)};
     if (own.flush_ns >= NAMED_FLUSH_NS)
         own.named_flush_ns = own.flush_ns;
     else if (shorter(last, writer->flush_took_ns[1]) >= NAMED_FLUSHES_NS)
@@ -122,6 +130,7 @@ static void send_reports(struct slowness *slowness, const struct slowness_report
         append_ms(&frame, own->named_flush_ns);
         buf_append_le32(&frame, (uint32_t)rate);
         buf_append_u8(&frame, has_progress);
+        append_ms(&frame, own->lasting_flush_ns);
         (void)!peers_send_frame(common->peers, peer.id, PEER_RAFT, KIND_REPORT, buf_bytes(&frame));
         buf_release(&frame);
         slowness->next_report_ns = now + REPORT_PERIOD_NS;
@@ -159,10 +168,12 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
     if (bytes.size < REPORT_SIZE || place == ARRAY_COUNT(slowness->reports))
         return;
     slowness->report_count += place == slowness->report_count;
+    const uint8_t *lasting = bytes.data + (bytes.size < REPORT_SIZE + 4 ? 0 : REPORT_SIZE);
     slowness->reports[place] =
         (struct slowness_report){.id = from,
                                  .received_ns = common_now(common),
                                  .flush_ns = get_le32(bytes.data) * NS_PER_MS,
+                                 .lasting_flush_ns = get_le32(lasting) * NS_PER_MS,
                                  .named_flush_ns = get_le32(bytes.data + 4) * NS_PER_MS,
                                  .rate = get_le32(bytes.data + 8)};
     if (bytes.data[12] && membership_is_voter(&common->membership, from) &&
@@ -196,13 +207,13 @@ static int64_t delay_of(int64_t round_trip_ns, int64_t flush_ns)
 
 /* Measures what the fastest majority adds to a commit, and decides whether this member's loop may
  * block in a flush. The followers with the lowest ids may, as many as the leader can spare. */
-static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
+static void judge_majority(struct slowness *slowness, const struct slowness_report *own)
 {
     struct common *common = slowness->common;
     const struct raft_id_set *voters = &common->membership.configuration.voters;
     raft_id self = common->identity.member_id;
     int64_t trips[RAFT_MEMBERS_MAX], delays[RAFT_MEMBERS_MAX], leader_trip = 0;
-    int64_t distances[RAFT_MEMBERS_MAX], leader_distance = 0;
+    int64_t distances[RAFT_MEMBERS_MAX], lasting[RAFT_MEMBERS_MAX], leader_distance = 0;
     size_t heard = 0, steady = 0;
     for (size_t i = 0; i < voters->count; i++) {
         struct peer_status peer;
@@ -211,8 +222,10 @@ static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
         trips[heard] = peer.link.round_trip_ns;
         distances[heard] = peer.link.distance_ns;
         leader_distance = peer.id == common->leader ? peer.link.distance_ns : leader_distance;
-        delays[heard++] = delay_of(peer.link.round_trip_ns,
-                                   later(own_flush_ns, report_of(slowness, peer.id).flush_ns));
+        struct slowness_report report = report_of(slowness, peer.id);
+        lasting[heard] = delay_of(peer.link.round_trip_ns,
+                                  later(own->lasting_flush_ns, report.lasting_flush_ns));
+        delays[heard++] = delay_of(peer.link.round_trip_ns, later(own->flush_ns, report.flush_ns));
         leader_trip = peer.id == common->leader ? peer.link.round_trip_ns : leader_trip;
         /* Counts the voters that are left to the leader if this follower and all with lower ids
          * block in a flush. */
@@ -222,9 +235,11 @@ static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
     /* Together with this member, half of the voters, rounded down, are a majority. */
     speed->round_trip_ns = later(leader_trip, time_of(trips, heard, voters->count / 2));
     speed->distance_ns = later(leader_distance, time_of(distances, heard, voters->count / 2));
-    speed->delay_ns = later(delay_of(speed->round_trip_ns, own_flush_ns),
+    speed->delay_ns = later(delay_of(speed->round_trip_ns, own->flush_ns),
                             time_of(delays, heard, voters->count / 2));
-    speed->is_disk_slow = own_flush_ns >= FLUSH_SLOW_NS;
+    speed->election_delay_ns = later(delay_of(speed->round_trip_ns, own->lasting_flush_ns),
+                                     time_of(lasting, heard, voters->count / 2));
+    speed->is_disk_slow = own->flush_ns >= FLUSH_SLOW_NS;
     speed->is_dispensable = !raft_id_set_contains(voters, self) || steady > voters->count / 2;
 }
 
@@ -392,7 +407,7 @@ static void begin(void *part)
     struct slowness_report own = measure_disk(slowness, now);
     forget_old_reports(slowness, now);
     note_progress(slowness, now);
-    judge_majority(slowness, own.flush_ns);
+    judge_majority(slowness, &own);
     send_reports(slowness, &own, now);
     hand_over(slowness, now);
     show_notices(slowness, &own, now);

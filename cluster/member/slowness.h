@@ -8,7 +8,8 @@
  *   - Progress. Requests do not time out while slow work advances: a frame that has been on its
  *     way for long, a slow flush of a voter, or a long apply (cluster/write/deadline.h).
  *   - Delay. What the disks and links of the fastest majority add to a commit extends the time of
- *     an election (ticks.h), and the time after which a request is repeated.
+ *     an election (ticks.h), and the time after which a request is repeated. Elections soon forget a
+ *     single flush that has hung: the disk is fast again, and nothing is saved while they wait.
  *   - Any flush can be slow. So the loop flushes by itself only on a member that the leader
  *     does not need for its majority.
  *   - A leader whose flush hangs while the others commit without it hands the leadership to
@@ -28,7 +29,9 @@
 struct slowness_report {
     raft_id id;
     int64_t received_ns;
-    int64_t flush_ns;       /* of the last flush, or of a longer one that has not ended */
+    int64_t flush_ns; /* of the last flush, or of a longer one that has not ended */
+    int64_t
+        lasting_flush_ns; /* the same, but a single long flush counts only briefly after its end */
     int64_t named_flush_ns; /* 0: its disk does not count as slow */
     uint64_t rate;          /* of its link to this member, in bytes per second; 0: not slow */
 };

@@ -51,14 +51,14 @@ static void count_elections(struct ticks *ticks)
 static int64_t extension_ns(const struct ticks *ticks)
 {
     const struct common *common = ticks->common;
-    int64_t round_ns = common->election_ns + common->speed.delay_ns;
+    int64_t round_ns = common->election_ns + common->speed.election_delay_ns;
     if (MUTANT(SLOW_TIMEOUT_FIXED))
         return 0;
     if (raft_role(common->raft) == RAFT_LEADER)
-        return common->election_ns / 2 + common->speed.delay_ns;
+        return common->election_ns / 2 + common->speed.election_delay_ns;
     if (ticks->has_seen_election && raft_role(common->raft) == RAFT_FOLLOWER &&
         !raft_is_electing(common->raft) && !MUTANT(SLOW_TIMEOUT_STAYS))
-        return common->speed.delay_ns;
+        return common->speed.election_delay_ns;
     if (!raft_is_electing(common->raft) && !MUTANT(SLOW_TIMEOUT_STAYS))
         return 2 * common->speed.round_trip_ns;
     for (unsigned i = 1; i < ticks->elections && 2 * round_ns <= BACKOFF_MAX_NS; i++)

@@ -127,6 +127,34 @@ static void a_membership_request_of_the_other_follower_is_repeated(void **state)
     check_removal_repeated(2);
 }
 
+/* Returns the leader, cut off from the others some seconds after its two last flushes. */
+static struct sim_host *isolate_after_flushes(int64_t last_ns, int64_t earlier_ns)
+{
+    struct sim_host *leader = await_leader();
+    run_for(NS_PER_S);
+    struct logwriter *writer = &leader->node->writer;
+    writer->flush_took_ns[0] = last_ns;
+    writer->flush_took_ns[1] = earlier_ns;
+    writer->flush_ended_ns = common_now(&leader->node->common) - last_ns / 2;
+    isolate(leader);
+    run_for(3 * NS_PER_S);
+    return leader;
+}
+
+static void a_hang_that_is_over_extends_no_timeout(void **state)
+{
+    (void)state;
+    assert_int_not_equal(raft_role(core_of(isolate_after_flushes(5 * NS_PER_S, NS_PER_MS))),
+                         RAFT_LEADER);
+}
+
+static void a_slow_disk_extends_the_timeout(void **state)
+{
+    (void)state;
+    assert_int_equal(raft_role(core_of(isolate_after_flushes(5 * NS_PER_S, 5 * NS_PER_S))),
+                     RAFT_LEADER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -136,6 +164,8 @@ int main(void)
         CLUSTER_TEST(a_repeated_read_sees_the_writes_of_the_new_leader),
         CLUSTER_TEST(a_membership_request_of_one_follower_is_repeated),
         CLUSTER_TEST(a_membership_request_of_the_other_follower_is_repeated),
+        CLUSTER_TEST(a_hang_that_is_over_extends_no_timeout),
+        CLUSTER_TEST(a_slow_disk_extends_the_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
