@@ -46,9 +46,10 @@ static struct slowness_report measure_disk(const struct slowness *slowness, int6
     bool is_recent = now - writer->flush_ended_ns < MEASURE_LIFE_NS;
     int64_t last = is_recent ? writer->flush_took_ns[0] : 0;
     int64_t age_ns = logwriter_flush_age_ns(writer, now);
-    /* An election may have been waiting for the last flush, and now waits for another member's. After
-     * a third of the time, that one's age extends the timeout as far (delay_of). */
-    bool is_fresh = now - writer->flush_ended_ns < last / 3;
+    /* An election may have waited for the last flush, and now wait for that of another member. After a
+     * third of the last one's length, the age of the other extends the timeout as far (delay_of). But
+     * that age is only known from reports, which lag. */
+    bool is_fresh = now - writer->flush_ended_ns < last / 3 + 4 * REPORT_PERIOD_NS;
     struct slowness_report own = {
         .flush_ns = later(last, age_ns),
         .lasting_flush_ns =

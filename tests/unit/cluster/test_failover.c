@@ -127,7 +127,7 @@ static void a_membership_request_of_the_other_follower_is_repeated(void **state)
     check_removal_repeated(2);
 }
 
-/* Returns the leader, cut off from the others some seconds after its two last flushes. */
+/* Cuts the leader off when its last flush has ended as long ago as it took, and returns it later. */
 static struct sim_host *isolate_after_flushes(int64_t last_ns, int64_t earlier_ns)
 {
     struct sim_host *leader = await_leader();
@@ -135,7 +135,7 @@ static struct sim_host *isolate_after_flushes(int64_t last_ns, int64_t earlier_n
     struct logwriter *writer = &leader->node->writer;
     writer->flush_took_ns[0] = last_ns;
     writer->flush_took_ns[1] = earlier_ns;
-    writer->flush_ended_ns = common_now(&leader->node->common) - last_ns / 2;
+    writer->flush_ended_ns = common_now(&leader->node->common) - last_ns;
     isolate(leader);
     run_for(3 * NS_PER_S);
     return leader;
